@@ -1,9 +1,19 @@
 //! Outside agreed namespaces, a delete sees a change that was acknowledged before it, though the owners that answer may
 //! not have heard of the decision.
 
+use std::time::Duration;
+
+use peer_ring_core::app::{Apps, decode};
+use peer_ring_core::id::CallerId;
+use peer_ring_core::reconfiguration::policy::Order;
 use peer_ring_kv::change::{Change, Edit};
 use peer_ring_kv::{Action, Command, Consistency, Kv, Namespace, Namespaces, Reply};
 use peer_ring_sim::Simulation;
+use peer_ring_sim::faults::{Fault, Partition};
+use peer_ring_sim::subject::ask;
+use peer_ring_sim::world::cluster::Cluster;
+use peer_ring_sim::world::trace::Trace;
+use peer_ring_sim::world::{Happening, NodeIndex, World};
 
 const NODES: [&str; 4] = ["n1", "n2", "n3", "n4"];
 
@@ -52,4 +62,64 @@ fn a_flush_deletes_what_the_change_before_it_has_written() {
         let key = key.to_owned().into();
         assert_eq!(ask(sim, other, Action::Get { key }), Reply::Value(None));
     });
+}
+
+/// Sends `action` for each of a hundred keys, at the first `nodes` in turn. Returns `existed` of each that succeeds.
+fn wave(world: &mut World, kv: &Kv, nodes: u8, action: fn(String) -> Action) -> Vec<bool> {
+    let mut existed = Vec::new();
+    for key in 0..100_u8 {
+        let action = action(key.to_string());
+        let command = Command { namespace: Default::default(), quorum: Default::default(), action };
+        let ask = ask::of(kv, &command, Duration::from_secs(2));
+        world.ask(NodeIndex(key % nodes), CallerId(key.into()), ask).unwrap();
+        let end = world.now().at + Duration::from_micros(if key < 99 { 100 } else { 300_000 });
+        while let Some(happening) = world.next(end) {
+            if let Happening::Reply { result: Ok(reply), .. } = happening {
+                existed.push(matches!(decode(&reply), Ok(Reply::Done { existed: true, .. })));
+            }
+        }
+    }
+    existed
+}
+
+/// What deletes say while their namespace becomes agreed. If `is_deleted`, one owner misses an earlier delete, and hears of the switch late.
+fn existed_amid_a_switch(seed: u64, nodes: u8, from: Consistency, is_deleted: bool) -> Vec<bool> {
+    let kv = Kv::new(Namespaces::default().with_consistencies([(Namespace::default(), from)]));
+    let mut apps = Apps::new();
+    apps.add(kv.clone()).unwrap();
+    let mut world = World::new(seed, Cluster::new(nodes, 3), apps, Trace::default());
+    world.nodes().for_each(|node| world.start(node));
+    while world.is_unfinished().is_some() {
+        world.next(world.now().at + Duration::from_millis(10));
+    }
+    let put = |key: String| change(&key, Edit::Put { value: "1".into(), expires: None });
+    let delete = |key: String| Action::Delete { key: key.into() };
+    assert_eq!(wave(&mut world, &kv, nodes, put).len(), 100);
+    let (one, other) = ((0..2).map(NodeIndex).collect(), (2..nodes).map(NodeIndex).collect());
+    let partition = is_deleted.then_some(Fault::Partition(Partition { one, other }));
+    if let Some(partition) = &partition {
+        partition.begin(1, &mut world);
+        assert_eq!(wave(&mut world, &kv, 2, delete).len(), 100);
+    }
+    let order = Order::SetAgreed { namespace: "default".into(), is_agreed: true };
+    world.order_for_client(NodeIndex(0), order);
+    if let Some(partition) = &partition {
+        let end = world.now().at + Duration::from_millis(20);
+        while world.next(end).is_some() {}
+        partition.end(1, &mut world);
+    }
+    wave(&mut world, &kv, nodes, delete)
+}
+
+#[test]
+fn a_delete_counts_right_while_its_namespace_becomes_agreed() {
+    // Of four nodes, one forwards.
+    for (nodes, from, is_deleted) in
+        [(4, Consistency::Quorum, false), (3, Consistency::QuorumClock, true)]
+    {
+        for seed in 0..10 {
+            let existed = existed_amid_a_switch(seed, nodes, from, is_deleted);
+            assert_eq!(existed, [!is_deleted; 100], "{from:?}, seed {seed}");
+        }
+    }
 }

@@ -113,6 +113,11 @@ impl Coordinator {
                 Kind::Primary | Kind::Change | Kind::Led => self.begin_lead(now, id, &mut op, out),
             }
             self.keep(id, op);
+        } else if let (Client::Peer(to, id), Some(given)) = (op.client, op.given)
+            && is_change
+            && op.first_reply.is_some()
+        {
+            self.hand_back(&op, (to, id), given.version, out);
         } else if op.is_maybe_written && matches!(op.client, Client::Peer(..)) {
             // The forwarding node must not retry it elsewhere as if nothing had happened.
             let failure = Failure::WrongEpoch { may_have_happened: true };

@@ -9,12 +9,15 @@
 use bytes::Bytes;
 use smallvec::SmallVec;
 
+use crate::actor::Outbox;
 use crate::app::{Answers, Kind, Reconcile, seen};
-use crate::coordinator::Coordinator;
 use crate::coordinator::op::{Again, Op, ReplicaAnswer, Stage};
 use crate::coordinator::owner::has_quorum_without;
 use crate::coordinator::read::{all_saw_the_same, freshest};
+use crate::coordinator::{Coordinator, Out};
 use crate::failure::Failure;
+use crate::id::{RequestId, Seat};
+use crate::peer::Response;
 use crate::quorum::Tally;
 use crate::record::Version;
 
@@ -26,10 +29,19 @@ impl Op {
         }
     }
 
-    /// A retry with the same stamp. It carries the owners' reply so far, in case the consistency changes meanwhile:
-    /// the write then starts again with a new stamp, and may read itself.
+    /// A retry with the same stamp. If an owner has stored the write, it carries the owners' reply so far, in case the
+    /// consistency changes meanwhile: the write then starts again with a new stamp, and may read itself. Otherwise
+    /// that attempt knows better than the few that have replied, which may lag.
     pub(super) fn resend(&self, stamp: Version) -> Again {
-        Again::Write(stamp, self.freshest_reply(|_| true))
+        let is_stored = matches!(&self.stage, Stage::Write(write) if !write.answers.is_empty());
+        Again::Write(stamp, self.freshest_reply(|_| is_stored))
+    }
+
+    /// Whether the write may have replaced something, and no reply says what. Under a new stamp, it could read itself.
+    /// A clocked write replaces nothing before its probe has a reply.
+    pub(super) fn has_lost_its_reply(&self) -> bool {
+        let may_have_replaced = self.is_maybe_written && !self.is_clocked;
+        self.plan.reconcile == Reconcile::App && may_have_replaced && self.first_reply.is_none()
     }
 
     /// The freshest of the owners' replies to this attempt, if the app reconciles them and they are enough.
@@ -62,6 +74,20 @@ impl Coordinator {
             && op.plan.reconcile == Reconcile::App
             && !op.is_sloppy
             && !has_quorum_without(op, is_unlinked)
+    }
+
+    /// Asks the node that has stamped a forwarded write for a stamp past `by`, and tells it the first reply.
+    pub(super) fn hand_back(
+        &mut self,
+        op: &Op,
+        (to, id): (Seat, RequestId),
+        by: Version,
+        out: &mut Outbox<Out>,
+    ) {
+        self.clients.remove(&op.client);
+        let response =
+            Response::Superseded { by, reply: op.first_reply.clone(), seen: Bytes::new() };
+        out.push(Out::Respond { to, id, response });
     }
 
     /// The reply of `op`, whose last attempt has replied `last`.

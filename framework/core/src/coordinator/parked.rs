@@ -16,8 +16,6 @@
 
 use std::time::Duration;
 
-use bytes::Bytes;
-
 use crate::actor::{Now, Outbox};
 use crate::app::Kind;
 use crate::coordinator::begin::lay_out;
@@ -25,7 +23,6 @@ use crate::coordinator::op::{Again, Client, Op, Parked, Stage};
 use crate::coordinator::{Coordinator, Out, proposers};
 use crate::failure::Failure;
 use crate::id::{RequestId, Seat};
-use crate::peer::Response;
 use crate::rare::{Mark, reached};
 use crate::ring::Ring;
 use crate::view::View;
@@ -142,13 +139,17 @@ impl Coordinator {
         let ring = self.view.ring.clone().expect("what was begun was begun under a ring");
         // A write may take effect again in another way. A primary's command must not.
         let is_write = op.plan.kind == Kind::Write;
+        let has_lost_its_reply = op.has_lost_its_reply();
         let runs_otherwise = self.plan_anew(&mut op, &ring);
-        if matches!(again, Again::Start)
-            || is_write && (runs_otherwise || self.has_become_change(&op))
-        {
-            if let Again::Write(_, reply) = again {
-                op.first_reply = op.first_reply.or(reply);
+        if is_write && (runs_otherwise || self.has_become_change(&op)) {
+            if let Again::Write(_, Some(reply)) = again {
+                op.first_reply.get_or_insert(reply);
+            } else if has_lost_its_reply {
+                return self.end(&op, Err(Failure::WrongEpoch { may_have_happened: true }), out);
             }
+            return self.begin(now, op, &ring, out);
+        }
+        if matches!(again, Again::Start) {
             return self.begin(now, op, &ring, out);
         }
         if let Err(failure) = lay_out(&mut op, &ring) {
@@ -194,10 +195,7 @@ impl Coordinator {
         {
             // The node that chose the stamp also chooses the next: another owner may be executing
             // the same write.
-            self.clients.remove(&op.client);
-            let (by, reply) = (write.newest, op.first_reply.take());
-            let response = Response::Superseded { by, reply, seen: Bytes::new() };
-            return out.push(Out::Respond { to, id, response });
+            return self.hand_back(&op, (to, id), write.newest, out);
         }
         if self.has_old_plan(&op) {
             return self.retry(now, op, Again::Start, out);

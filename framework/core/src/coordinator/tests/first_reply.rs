@@ -166,21 +166,64 @@ fn a_reply_of_less_than_a_quorum_is_not_the_first_reply() {
     assert_eq!(world.reply(), Some(&Ok(Some(1))));
 }
 
-#[test]
-fn a_write_that_becomes_a_change_keeps_what_it_has_replaced_before() {
-    let mut world = World::on(sample::ring(&["e", "f", "g", "h"]), 1, Settings::default());
-    let mut ask = sample::ask(Plan::write(3, 2).reconciled_by_app(), &Note::Drop("k".into()));
+/// The node at `index` of the preference list, and a drop in a namespace that is not agreed yet.
+fn before_a_switch(index: usize, plan: Plan) -> (World, Ask) {
+    let world = World::on(sample::ring(&["e", "f", "g", "h"]), index, Settings::default());
+    let mut ask = sample::ask(plan.reconciled_by_app(), &Note::Drop("k".into()));
     ask.namespace = Some(crate::id::NamespaceId::of(sample::APP));
-    world.tell(In::Ask { caller: CallerId(1), ask });
-    world.answer(0, executed(7, 20));
+    (world, ask)
+}
+
+/// Makes the namespace agreed, and lets a parked command go on.
+fn switch(world: &mut World) {
+    world.learn(Ring::clone(&world.ring).founded_with([sample::APP.to_owned()].into()).into());
+    world.pass(millis(5));
+}
+
+/// The first owner gives `answer`, and the others know of the switch already.
+fn switch_after(world: &mut World, answer: Response) {
+    world.answer(0, answer);
     for owner in [1, 2] {
         world.refuse(owner, Refusal::WrongEpoch);
     }
-    world.learn(Ring::clone(&world.ring).founded_with([sample::APP.to_owned()].into()).into());
-    world.pass(millis(5));
-    let op = world.coordinator.ops.values().next().unwrap();
-    assert!(op.change.is_some());
-    assert_eq!(op.first_reply, Some(encode(&Some(7_u64))));
+    switch(world);
+}
+
+#[test]
+fn a_write_that_becomes_a_change_keeps_what_it_has_replaced_before_and_not_what_it_has_only_read() {
+    let cases = [
+        (Plan::write(3, 2), executed(7, 20), Some(encode(&Some(7_u64)))),
+        (Plan::clocked(3), unwritten(version(20), 7, 20), None),
+    ];
+    for (plan, answer, first_reply) in cases {
+        let (mut world, ask) = before_a_switch(1, plan);
+        world.tell(In::Ask { caller: CallerId(1), ask });
+        switch_after(&mut world, answer);
+        let op = world.coordinator.ops.values().next().unwrap();
+        assert!(op.change.is_some());
+        assert_eq!(op.first_reply, first_reply);
+    }
+}
+
+#[test]
+fn an_owner_hands_back_what_a_write_has_replaced_before_it_became_a_change() {
+    let (mut owner, ask) = before_a_switch(1, Plan::write(3, 2));
+    let (from, id, by) = (owner.owner(3), RequestId(5), version(30));
+    let stamp = Some(GivenStamp { version: by, is_second: false });
+    owner.tell(In::Forwarded { from, id, ask, stamp, change: None });
+    switch_after(&mut owner, executed(7, 20));
+    let reply = Some(encode(&Some(7_u64)));
+    assert_eq!(owner.responses, [Response::Superseded { by, reply, seen: Bytes::new() }]);
+}
+
+#[test]
+fn a_write_that_may_have_run_without_a_reply_ends_in_doubt_instead_of_becoming_a_change() {
+    let (mut world, ask) = before_a_switch(3, Plan::write(3, 2));
+    world.tell(In::Ask { caller: CallerId(1), ask });
+    let failure = Failure::WrongEpoch { may_have_happened: true };
+    world.answer(world.asked()[0], Response::Forwarded(Err(failure.clone())));
+    switch(&mut world);
+    assert_eq!(world.reply(), Some(&Err(failure)));
 }
 
 #[test]

@@ -81,6 +81,20 @@ fn a_delete_that_arrives_again_gets_its_first_answer_until_that_is_old() {
 }
 
 #[test]
+fn the_first_answer_of_a_delete_goes_with_its_tombstone() {
+    let (mut replied, mut list) = (replied::Replied::default(), bytes::BytesMut::new());
+    let freshness = Freshness { version: version(20), ..Freshness::NONE };
+    crate::app::seen::note(&mut list, b"k", freshness);
+    let echo = list.freeze();
+    replied.keep(Instant::default(), version(20), Bytes::new(), Bytes::new());
+    for (stamp, is_kept) in [(20, true), (21, false)] {
+        let Version { epoch, stamp, .. } = version(stamp);
+        replied.forget_below(Watermark { epoch, stamp });
+        assert_eq!(replied.first(version(20), &echo).is_some(), is_kept);
+    }
+}
+
+#[test]
 fn a_command_delivered_twice_stands_once() {
     let mut world = World::primary();
     world.run(&set("k", 1), Some(10));
