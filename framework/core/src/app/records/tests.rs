@@ -286,3 +286,12 @@ fn a_plain_write_sees_an_undecided_change_only_where_it_deletes_and_holds_nothin
     let read = seen::entries(world.effects.take_seen()).unwrap();
     assert!(read.contains(&(table_key_of("new"), freshness(6))));
 }
+
+#[test]
+fn a_key_that_an_undecided_change_creates_over_a_tombstone_is_undecided() {
+    let record = Record { freshness: freshness(5), value: None };
+    let mut world = World::writing(10, &[Entry { key: table_key_of("k"), record }]);
+    let pending = [entry("k", 2, 6)];
+    let records = Records { pending: &pending, ..world.records() };
+    assert_eq!(records.undecided_keys(b""), [b"k"]);
+}

@@ -240,3 +240,99 @@ fn a_node_that_has_just_started_stores_no_drop_before_it_is_linked_to_a_quorum()
     }
     assert_eq!(world.reply(), Some(&Ok(Some(7))));
 }
+
+/// The only command has become a change, with this first reply.
+#[track_caller]
+fn assert_is_change(world: &World, first_reply: Option<u64>) {
+    assert_eq!(world.reply(), None);
+    let op = world.coordinator.ops.values().next().unwrap();
+    assert!(op.change.is_some());
+    assert_eq!(op.first_reply, first_reply.map(|it| encode(&Some(it))));
+}
+
+#[test]
+fn a_write_without_a_reply_to_lose_becomes_a_change_though_it_may_have_run() {
+    let (clocked, plain) = (Plan::clocked(3).reconciled_by_app(), Plan::write(3, 2));
+    for plan in [clocked, plain] {
+        let (mut world, ask) = before_a_switch(1, plan);
+        world.tell(In::Ask { caller: CallerId(1), ask: Ask { plan, ..ask } });
+        for owner in [1, 2] {
+            world.refuse(owner, Refusal::WrongEpoch);
+        }
+        switch(&mut world);
+        assert_is_change(&world, None);
+    }
+}
+
+#[test]
+fn a_write_that_is_handed_back_becomes_a_change_with_its_first_reply() {
+    let (mut world, ask) = before_a_switch(3, Plan::write(3, 2));
+    world.tell(In::Ask { caller: CallerId(1), ask });
+    world.answer(world.asked()[0], unwritten(version(20), 7, 20));
+    for _ in 0..3 {
+        world.refuse(*world.asked().last().unwrap(), Refusal::WrongEpoch);
+    }
+    switch(&mut world);
+    assert_is_change(&world, Some(7));
+}
+
+#[test]
+fn what_a_second_stamp_has_replaced_is_not_the_first_reply_of_a_change() {
+    let (mut world, ask) = before_a_switch(1, Plan::write(3, 2));
+    world.tell(In::Ask { caller: CallerId(1), ask });
+    for owner in [1, 2] {
+        world.answer(owner, unwritten(version(1 << 60), 7, 20));
+    }
+    let (id, _) = world.led.unwrap();
+    world.tell(In::ExecutedAndReplicated { id, outcome: Err(Refusal::NotReady) });
+    switch_after(&mut world, executed(9, 30));
+    assert_is_change(&world, Some(7));
+}
+
+#[test]
+fn an_owner_without_a_reply_does_not_hand_back_a_write_that_has_become_a_change() {
+    let (mut owner, ask) = before_a_switch(1, Plan::write(3, 2));
+    switch(&mut owner);
+    let (from, id) = (owner.owner(3), RequestId(5));
+    let stamp = Some(GivenStamp { version: version(30), is_second: false });
+    owner.tell(In::Forwarded { from, id, ask, stamp, change: None });
+    assert_eq!(owner.responses, [Response::Refused(Refusal::NotOwner)]);
+}
+
+#[test]
+fn a_write_that_is_sloppy_or_not_reconciled_does_not_wait_for_links() {
+    let plan = Plan::write(3, 2);
+    for (apps, plan) in [(sample::apps(), plan), (sample::loose_apps(), plan.reconciled_by_app())] {
+        let mut world = World::primary();
+        let (seat, settings) = (world.owner(0), Settings::default());
+        world.coordinator = Coordinator::new(seat, NodeId(7), ActorId::Shard(0), settings, apps);
+        world.set_unlinked_yet(&[1, 2]);
+        world.ask(plan, &Note::Drop("k".into()));
+        assert!(world.asked().contains(&0));
+    }
+}
+
+#[test]
+fn only_a_reconciled_write_asks_for_undecided_changes() {
+    let plan = Plan::write(3, 2);
+    for (plan, register) in [(plan, None), (plan.reconciled_by_app(), Some(3))] {
+        let mut world = World::primary();
+        world.ask(plan, &Note::Drop("k".into()));
+        assert!(matches!(world.last_to(1).1, Request::Execute(it) if it.register == register));
+    }
+}
+
+#[test]
+fn a_clocked_write_that_becomes_plain_does_not_send_its_probe_again() {
+    let (mut world, mut ask) = before_a_switch(1, Plan::clocked(3));
+    ask.defined_at = world.ring.defined_at();
+    world.tell(In::Ask { caller: CallerId(1), ask });
+    for owner in 0..3 {
+        world.refuse(owner, Refusal::WrongEpoch);
+    }
+    // As if the ring had other definitions now. The app plans a drop as a plain write.
+    let op = world.coordinator.ops.values_mut().next().unwrap();
+    op.defined_at = op.defined_at.next();
+    world.pass(millis(5));
+    assert_ne!(world.stamp_to(0).stamp, Stamp::PROBE);
+}

@@ -163,3 +163,45 @@ fn what_has_not_expired_is_not_swept() {
     world.pass(Duration::from_millis(100));
     assert_eq!(world.store.stats().records, 2);
 }
+
+/// What the drop of `key` under `stamp` replies, if it does not miss undecided changes.
+fn dropped(world: &mut World, key: &str, stamp: Version) -> Option<u64> {
+    let Request::Execute(plain) = execute(&Note::Drop(key.into()), None) else { unreachable!() };
+    match world.asked(Request::Execute(Execute { stamp: Some(stamp), register: Some(3), ..plain }))
+    {
+        Response::Executed { reply, .. } => crate::app::decode(&reply).unwrap(),
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn a_delete_finds_what_an_undecided_change_creates() {
+    let mut world = World::primary();
+    let (writes, receipts) = (vec![entry("k", 2, 10)], Vec::new());
+    let batch = crate::change::Batch { writes, receipts, latest: Stamp(10) };
+    world.store.acceptor.registers.entry(3).undecided = Some(Arc::new(batch));
+    assert_eq!(dropped(&mut world, "k", version(20)), Some(0));
+}
+
+#[test]
+fn deletes_that_two_nodes_have_stamped_alike_each_get_their_own_first_answer() {
+    let mut world = World::primary();
+    world.apply(vec![entry("k", 2, 10)]);
+    let by = |node| Version { node: NodeId(node), ..version(20) };
+    for _ in 0..2 {
+        assert_eq!(dropped(&mut world, "k", by(1)), Some(0));
+        assert_eq!(dropped(&mut world, "other", by(2)), None);
+    }
+}
+
+#[test]
+fn a_recovering_replica_keeps_no_first_answer() {
+    let mut world = World::of(1, true);
+    let stamp = Version { epoch: world.since(), ..version(20) };
+    let Request::Execute(plain) = execute(&Note::Drop("k".into()), None) else { unreachable!() };
+    let answer = world.asked_by(0, Request::Execute(Execute { stamp: Some(stamp), ..plain }));
+    assert_eq!(answer, refused(Refusal::Recovering));
+    let mut echo = bytes::BytesMut::new();
+    crate::app::seen::note(&mut echo, b"k", Freshness { version: stamp, ..Freshness::NONE });
+    assert_eq!(world.store.replied.first(stamp, &echo.freeze()), None);
+}
