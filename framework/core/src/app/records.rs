@@ -252,7 +252,9 @@ impl Records<'_> {
         self.select(key.as_ref());
         let mut was_live = self.selected().is_some_and(|record| record.is_live(self.wall));
         let scratch = &self.effects.scratch;
-        if let Ok(at) = self.pending.binary_search_by(|entry| entry.key[..].cmp(scratch))
+        let find = |entries: &[Entry]| entries.binary_search_by(|entry| entry.key[..].cmp(scratch));
+        if let Ok(at) = find(self.pending)
+            && find(&self.effects.writes).is_err()
             && let entry = &self.pending[at]
             && self.may_be_decided(entry)
         {

@@ -283,6 +283,7 @@ fn a_plain_write_sees_an_undecided_change_only_where_it_deletes_and_holds_nothin
     assert_eq!((records.get_as::<u64>("changed"), records.get_as::<u64>("new")), (Some(1), None));
     let existed = ["changed", "gone", "new", "replaced"].map(|key| records.delete(key));
     assert_eq!(existed, [true, false, true, false]);
+    assert!(!records.delete("new"), "the command's own write comes first");
     let read = seen::entries(world.effects.take_seen()).unwrap();
     assert!(read.contains(&(table_key_of("new"), freshness(6))));
 }
