@@ -6,7 +6,7 @@ import json
 import random
 import select
 import socket
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Container, Sequence
 from typing import Any, NamedTuple, TypeVar
 
 TIMEOUT_S = 10
@@ -72,8 +72,10 @@ class Connection:
 class Session:
     """Draws a node for each request, so that what one release has written, the other one reads."""
 
-    def __init__(self, nodes: Sequence[Ports], seed: str) -> None:
+    def __init__(self, nodes: Sequence[Ports], seed: str, released: Container[int]) -> None:
         self.nodes, self.draw = nodes, random.Random(seed)
+        # The Redis ports of the nodes that run a release, and whether such a node gave the last Redis reply.
+        self.released, self.has_asked_release = released, False
         self.idle: dict[int, Connection] = {}
 
     def redis(self, *words: object) -> Reply:
@@ -87,6 +89,7 @@ class Session:
                 connection = Connection(port)
             except ConnectionError:
                 return self.at_one_node(*requests)
+        self.has_asked_release = port in self.released
         replies = [connection.ask(*words) for words in requests]
         self.idle[port] = connection
         return replies

@@ -120,7 +120,10 @@ def queues(session: Session, number: int) -> Audit:
 
 
 def topics(session: Session, number: int) -> Audit:
-    """A subscriber at each node. A message that its publisher has counted all of them for must reach them all."""
+    """A subscriber at each node. A message that its publisher has counted all of them for must reach them all.
+
+    A release may lose what it publishes for a node that has just restarted. Such a gap counts as a failed request.
+    """
     topic, messages = f"topic{number}", ["first", "second", "third"]
     with contextlib.ExitStack() as stack:
         try:
@@ -132,8 +135,12 @@ def topics(session: Session, number: int) -> Audit:
         counts = session.at_one_node(*(["PUBLISH", topic, message] for message in messages))
         if counts != [len(subscribers)] * len(messages):
             raise Interrupted
-        for subscriber, message in itertools.product(subscribers, messages):
-            expect(topic, subscriber.read(), ["message", topic, message])
+        wanted = [["message", topic, message] for message in messages]
+        for subscriber, at in itertools.product(subscribers, range(len(wanted))):
+            found = subscriber.read()
+            if session.has_asked_release and found in wanted[at + 1 :]:
+                raise Failed("a release has lost a message")
+            expect(topic, found, wanted[at])
     return lambda _: None
 
 
@@ -163,6 +170,8 @@ class Workloads:
 
     def __init__(self, nodes: Sequence[Ports], names: Iterable[str]) -> None:
         self.nodes = nodes
+        # The Redis ports of the nodes that run a release. At first all do.
+        self.released = {it.resp for it in nodes}
         # One for each round that was completed.
         self.audits: dict[str, list[Audit]] = {name: [] for name in names}
         self.wrong: list[str] = []
@@ -173,7 +182,7 @@ class Workloads:
             thread.start()
 
     def run(self, name: str) -> None:
-        session, audits = Session(self.nodes, name), self.audits[name]
+        session, audits = Session(self.nodes, name, self.released), self.audits[name]
         for number in itertools.count():
             if self.is_over.wait(PAUSE_S):
                 return
@@ -211,7 +220,7 @@ class Workloads:
 
     def audit(self) -> list[str]:
         """Every wrong reply so far, and what is wrong with what the rounds have left."""
-        session = Session(self.nodes, "audit")
+        session = Session(self.nodes, "audit", self.released)
         for name, audits in self.audits.items():
             for audit in audits:
                 try:
