@@ -17,9 +17,12 @@ use peer_ring_sim::world::{Happening, NodeIndex, World};
 
 const NODES: [&str; 4] = ["n1", "n2", "n3", "n4"];
 
+fn command(action: Action) -> Command {
+    Command { namespace: Default::default(), quorum: Default::default(), action }
+}
+
 fn ask(sim: &mut Simulation<Kv>, node: &str, action: Action) -> Reply {
-    let command = Command { namespace: Default::default(), quorum: Default::default(), action };
-    sim.ask(node, command).unwrap()
+    sim.ask(node, command(action)).unwrap()
 }
 
 fn change(key: &str, edit: Edit) -> Action {
@@ -68,9 +71,7 @@ fn a_flush_deletes_what_the_change_before_it_has_written() {
 fn wave(world: &mut World, kv: &Kv, nodes: u8, action: fn(String) -> Action) -> Vec<bool> {
     let mut existed = Vec::new();
     for key in 0..100_u8 {
-        let action = action(key.to_string());
-        let command = Command { namespace: Default::default(), quorum: Default::default(), action };
-        let ask = ask::of(kv, &command, Duration::from_secs(2));
+        let ask = ask::of(kv, &command(action(key.to_string())), Duration::from_secs(2));
         world.ask(NodeIndex(key % nodes), CallerId(key.into()), ask).unwrap();
         let end = world.now().at + Duration::from_micros(if key < 99 { 100 } else { 300_000 });
         while let Some(happening) = world.next(end) {
@@ -113,13 +114,21 @@ fn existed_amid_a_switch(seed: u64, nodes: u8, from: Consistency, is_deleted: bo
 
 #[test]
 fn a_delete_counts_right_while_its_namespace_becomes_agreed() {
+    for seed in 0..10 {
+        let existed = existed_amid_a_switch(seed, 3, Consistency::QuorumClock, true);
+        assert_eq!(existed, [false; 100], "seed {seed}");
+    }
+}
+
+/// Without a probe, the few deletes that only one owner has stored cannot know what they have replaced.
+#[test]
+fn a_plain_delete_counts_right_or_fails_while_its_namespace_becomes_agreed() {
     // Of four nodes, one forwards.
-    for (nodes, from, is_deleted) in
-        [(4, Consistency::Quorum, false), (3, Consistency::QuorumClock, true)]
-    {
+    for (nodes, is_deleted) in [(4, false), (3, true)] {
         for seed in 0..10 {
-            let existed = existed_amid_a_switch(seed, nodes, from, is_deleted);
-            assert_eq!(existed, [!is_deleted; 100], "{from:?}, seed {seed}");
+            let existed = existed_amid_a_switch(seed, nodes, Consistency::Quorum, is_deleted);
+            assert!(existed.len() >= 90, "{} succeed at seed {seed}", existed.len());
+            assert!(!existed.contains(&is_deleted), "{nodes} nodes, seed {seed}");
         }
     }
 }

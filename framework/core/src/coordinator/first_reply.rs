@@ -11,7 +11,7 @@ use smallvec::SmallVec;
 
 use crate::actor::Outbox;
 use crate::app::{Answers, Kind, Reconcile, seen};
-use crate::coordinator::op::{Again, Op, ReplicaAnswer, Stage};
+use crate::coordinator::op::{Op, ReplicaAnswer, Stage};
 use crate::coordinator::owner::has_quorum_without;
 use crate::coordinator::read::{all_saw_the_same, freshest};
 use crate::coordinator::{Coordinator, Out};
@@ -25,27 +25,20 @@ impl Op {
     /// Keeps the freshest reply to an attempt that is superseded, if a quorum has replied and no attempt came before.
     pub(super) fn note_first_reply(&mut self) {
         if self.first_reply.is_none() {
-            self.first_reply = self.freshest_reply(Tally::is_met);
+            self.first_reply = self.freshest_reply();
         }
     }
 
-    /// A retry with the same stamp. If an owner has stored the write, it carries the owners' reply so far, in case the
-    /// consistency changes meanwhile: the write then starts again with a new stamp, and may read itself. Otherwise
-    /// that attempt knows better than the few that have replied, which may lag.
-    pub(super) fn resend(&self, stamp: Version) -> Again {
-        let is_stored = matches!(&self.stage, Stage::Write(write) if !write.answers.is_empty());
-        Again::Write(stamp, self.freshest_reply(|_| is_stored))
-    }
-
-    /// Whether the write may have replaced something, and no reply says what. Under a new stamp, it could read itself.
+    /// Whether the write may have replaced something, and no quorum has said what. Under a new stamp, it could read itself.
     /// A clocked write replaces nothing before its probe has a reply.
     pub(super) fn has_lost_its_reply(&self) -> bool {
         let may_have_replaced = self.is_maybe_written && !self.is_clocked;
         self.plan.reconcile == Reconcile::App && may_have_replaced && self.first_reply.is_none()
     }
 
-    /// The freshest of the owners' replies to this attempt, if the app reconciles them and they are enough.
-    fn freshest_reply(&self, is_enough: impl Fn(&Tally) -> bool) -> Option<Bytes> {
+    /// The freshest of the owners' replies to this attempt, if the app reconciles them and they are a quorum.
+    /// Fewer may all have missed a write.
+    fn freshest_reply(&self) -> Option<Bytes> {
         let Stage::Write(write) = &self.stage else {
             unreachable!("the stage was matched");
         };
@@ -60,7 +53,7 @@ impl Op {
             replied.agree(answer.replica);
         }
         drop_echoes(&mut answers, write.stamp);
-        (!answers.is_empty() && is_enough(&replied))
+        (!answers.is_empty() && replied.is_met())
             .then(|| answers.swap_remove(freshest(&answers)).reply)
     }
 }

@@ -8,6 +8,9 @@
 //! brings them back. The exception is a node that has just started and may not be linked to all
 //! live peers. It retries the peers it has not reached yet.
 //!
+//! A write whose consistency changes meanwhile starts again. It ends in doubt instead if it has lost
+//! its reply (see `first_reply.rs`).
+//!
 //! An attempt sends requests under one layout only. Responses from different layouts do not form a
 //! quorum: a replica that does not yet know it was replaced, and its replacement, may both lack a
 //! write acknowledged in between. So a read, which may have to query more replicas, restarts as
@@ -142,9 +145,7 @@ impl Coordinator {
         let has_lost_its_reply = op.has_lost_its_reply();
         let runs_otherwise = self.plan_anew(&mut op, &ring);
         if is_write && (runs_otherwise || self.has_become_change(&op)) {
-            if let Again::Write(_, Some(reply)) = again {
-                op.first_reply.get_or_insert(reply);
-            } else if has_lost_its_reply {
+            if has_lost_its_reply {
                 return self.end(&op, Err(Failure::WrongEpoch { may_have_happened: true }), out);
             }
             return self.begin(now, op, &ring, out);
@@ -158,7 +159,7 @@ impl Coordinator {
         let id = self.next_id();
         match again {
             Again::Start => unreachable!("handled before"),
-            Again::Write(stamp, _) => {
+            Again::Write(stamp) => {
                 reached(Mark::RetriedWrite);
                 self.send_write(now, id, op, Some(stamp), out);
             }

@@ -23,7 +23,7 @@ use smallvec::SmallVec;
 use crate::actor::{Now, Outbox};
 use crate::app::Reconcile;
 use crate::coordinator::first_reply::drop_echoes;
-use crate::coordinator::op::{Op, ReplicaAnswer, Stage, Write};
+use crate::coordinator::op::{Again, Op, ReplicaAnswer, Stage, Write};
 use crate::coordinator::{Coordinator, Out, Verdict};
 use crate::failure::Failure;
 use crate::hlc::Stamp;
@@ -182,7 +182,7 @@ impl Coordinator {
             WriteState::Open => Verdict::Wait,
             WriteState::Superseded if self.is_behind(op, newest) => {
                 reached(Mark::WriteOfLaterLayout);
-                Verdict::Park(op.resend(stamp), Failure::WrongEpoch { may_have_happened: false })
+                Verdict::Park(Again::Write(stamp), Failure::WrongEpoch { may_have_happened: false })
             }
             // A replica may have accepted the write under an earlier layout, and a reader may have
             // seen it before the newer version. It must not take effect again, and its outcome is
@@ -209,7 +209,7 @@ impl Coordinator {
                 let failure = op.not_met(tally.has_open());
                 if tally.excusing(op.turned_away).write_state() != WriteState::OutOfReach {
                     op.is_maybe_written |= tally.has_open();
-                    return Verdict::Park(op.resend(stamp), failure);
+                    return Verdict::Park(Again::Write(stamp), failure);
                 }
                 reached(Mark::WriteOutOfReach);
                 Verdict::End(Err(failure))

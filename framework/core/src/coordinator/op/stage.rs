@@ -135,8 +135,8 @@ pub struct Parked {
 pub enum Again {
     /// From the start, under the current ring.
     Start,
-    /// The same write, which is a no-op at replicas that already have it, and its reply so far.
-    Write(Version, Option<Bytes>),
+    /// The same write, which is a no-op at replicas that already have it.
+    Write(Version),
     /// The same records, and the same reply.
     Replicate { records: Vec<Entry>, reply: Bytes },
 }

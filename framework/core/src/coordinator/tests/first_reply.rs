@@ -190,19 +190,19 @@ fn switch_after(world: &mut World, answer: Response) {
 }
 
 #[test]
-fn a_write_that_becomes_a_change_keeps_what_it_has_replaced_before_and_not_what_it_has_only_read() {
-    let cases = [
-        (Plan::write(3, 2), executed(7, 20), Some(encode(&Some(7_u64)))),
-        (Plan::clocked(3), unwritten(version(20), 7, 20), None),
-    ];
-    for (plan, answer, first_reply) in cases {
-        let (mut world, ask) = before_a_switch(1, plan);
-        world.tell(In::Ask { caller: CallerId(1), ask });
-        switch_after(&mut world, answer);
-        let op = world.coordinator.ops.values().next().unwrap();
-        assert!(op.change.is_some());
-        assert_eq!(op.first_reply, first_reply);
-    }
+fn a_write_that_less_than_a_quorum_has_stored_ends_in_doubt_instead_of_becoming_a_change() {
+    let (mut world, ask) = before_a_switch(1, Plan::write(3, 2));
+    world.tell(In::Ask { caller: CallerId(1), ask });
+    switch_after(&mut world, executed(7, 20));
+    assert_eq!(world.reply(), Some(&Err(Failure::WrongEpoch { may_have_happened: true })));
+}
+
+#[test]
+fn a_probe_that_less_than_a_quorum_has_answered_becomes_a_change_without_a_first_reply() {
+    let (mut world, ask) = before_a_switch(1, Plan::clocked(3));
+    world.tell(In::Ask { caller: CallerId(1), ask });
+    switch_after(&mut world, unwritten(version(20), 7, 20));
+    assert_is_change(&world, None);
 }
 
 #[test]
@@ -211,7 +211,12 @@ fn an_owner_hands_back_what_a_write_has_replaced_before_it_became_a_change() {
     let (from, id, by) = (owner.owner(3), RequestId(5), version(30));
     let stamp = Some(GivenStamp { version: by, is_second: false });
     owner.tell(In::Forwarded { from, id, ask, stamp, change: None });
-    switch_after(&mut owner, executed(7, 20));
+    let later = Version { epoch: owner.known.epoch().next(), ..version(40) };
+    owner.answer(0, executed(7, 20));
+    for index in [1, 2] {
+        owner.answer(index, unwritten(later, 6, 10));
+    }
+    switch(&mut owner);
     let reply = Some(encode(&Some(7_u64)));
     assert_eq!(owner.responses, [Response::Superseded { by, reply, seen: Bytes::new() }]);
 }
