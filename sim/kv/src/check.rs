@@ -12,7 +12,7 @@
 //! | [`appended`] | every append stands once, in one place |
 //! | [`replaced`] | no two changes replace the value of one change |
 //! | [`once`] | a clocked write takes effect once |
-//! | [`existed`] | a clocked delete says whether there was a value, unless another write is in flight or in doubt |
+//! | [`existed`] | a delete at a majority says whether there was a value, unless another write is in flight or in doubt |
 //! | [`causal`] | a causal session has its four guarantees, and a majority serves it |
 //! | [`siblings`] | siblings go only when they are replaced, do not come back, and do not pile up |
 //! | [`register`] | every key behaves like one register, where that is promised |

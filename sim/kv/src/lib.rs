@@ -346,6 +346,9 @@ impl Subject for Store {
         check::history(&history, settings)?;
         match settings.promise {
             Promise::Clocked => check::existed::check(&history, journal.entries()),
+            Promise::LastWriteWins if 2 * settings.w > settings.n => {
+                check::existed::check_plain(&history, journal.entries())
+            }
             _ => Ok(()),
         }
     }

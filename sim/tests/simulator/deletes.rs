@@ -1,17 +1,20 @@
 //! Outside agreed namespaces, a delete sees a change that was acknowledged before it, though the owners that answer may
 //! not have heard of the decision.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use peer_ring_core::app::{Apps, decode};
 use peer_ring_core::id::CallerId;
 use peer_ring_core::reconfiguration::policy::Order;
+use peer_ring_core::storage::Durability;
 use peer_ring_kv::change::{Change, Edit};
 use peer_ring_kv::{Action, Command, Consistency, Kv, Namespace, Namespaces, Reply};
 use peer_ring_sim::Simulation;
-use peer_ring_sim::faults::{Fault, Partition};
+use peer_ring_sim::faults::{Delay, Fault, Partition, Scope};
 use peer_ring_sim::subject::ask;
 use peer_ring_sim::world::cluster::Cluster;
+use peer_ring_sim::world::random::Chance;
 use peer_ring_sim::world::trace::Trace;
 use peer_ring_sim::world::{Happening, NodeIndex, World};
 
@@ -67,12 +70,12 @@ fn a_flush_deletes_what_the_change_before_it_has_written() {
     });
 }
 
-/// Sends `action` for each of a hundred keys, at the first `nodes` in turn. Returns `existed` of each that succeeds.
-fn wave(world: &mut World, kv: &Kv, nodes: u8, action: fn(String) -> Action) -> Vec<bool> {
+/// Sends `action` for each of a hundred keys, at the `nodes` in turn. Returns `existed` of each that succeeds.
+fn wave(world: &mut World, kv: &Kv, nodes: Range<u8>, action: fn(String) -> Action) -> Vec<bool> {
     let mut existed = Vec::new();
-    for key in 0..100_u8 {
+    for (key, node) in (0..100_u8).zip(nodes.cycle()) {
         let ask = ask::of(kv, &command(action(key.to_string())), Duration::from_secs(2));
-        world.ask(NodeIndex(key % nodes), CallerId(key.into()), ask).unwrap();
+        world.ask(NodeIndex(node), CallerId(key.into()), ask).unwrap();
         let end = world.now().at + Duration::from_micros(if key < 99 { 100 } else { 300_000 });
         while let Some(happening) = world.next(end) {
             if let Happening::Reply { result: Ok(reply), .. } = happening {
@@ -83,24 +86,36 @@ fn wave(world: &mut World, kv: &Kv, nodes: u8, action: fn(String) -> Action) -> 
     existed
 }
 
-/// What deletes say while their namespace becomes agreed. If `is_deleted`, one owner misses an earlier delete, and hears of the switch late.
-fn existed_amid_a_switch(seed: u64, nodes: u8, from: Consistency, is_deleted: bool) -> Vec<bool> {
-    let kv = Kv::new(Namespaces::default().with_consistencies([(Namespace::default(), from)]));
+fn put(key: String) -> Action {
+    change(&key, Edit::Put { value: "1".into(), expires: None })
+}
+
+fn delete(key: String) -> Action {
+    Action::Delete { key: key.into() }
+}
+
+fn started(seed: u64, cluster: Cluster, consistency: Consistency) -> (World, Kv) {
+    let chosen = [(Namespace::default(), consistency)];
+    let kv = Kv::new(Namespaces::default().with_consistencies(chosen));
     let mut apps = Apps::new();
     apps.add(kv.clone()).unwrap();
-    let mut world = World::new(seed, Cluster::new(nodes, 3), apps, Trace::default());
+    let mut world = World::new(seed, cluster, apps, Trace::default());
     world.nodes().for_each(|node| world.start(node));
     while world.is_unfinished().is_some() {
         world.next(world.now().at + Duration::from_millis(10));
     }
-    let put = |key: String| change(&key, Edit::Put { value: "1".into(), expires: None });
-    let delete = |key: String| Action::Delete { key: key.into() };
-    assert_eq!(wave(&mut world, &kv, nodes, put).len(), 100);
+    (world, kv)
+}
+
+/// What deletes say while their namespace becomes agreed. If `is_deleted`, one owner misses an earlier delete, and hears of the switch late.
+fn existed_amid_a_switch(seed: u64, nodes: u8, from: Consistency, is_deleted: bool) -> Vec<bool> {
+    let (mut world, kv) = started(seed, Cluster::new(nodes, 3), from);
+    assert_eq!(wave(&mut world, &kv, 0..nodes, put).len(), 100);
     let (one, other) = ((0..2).map(NodeIndex).collect(), (2..nodes).map(NodeIndex).collect());
     let partition = is_deleted.then_some(Fault::Partition(Partition { one, other }));
     if let Some(partition) = &partition {
         partition.begin(1, &mut world);
-        assert_eq!(wave(&mut world, &kv, 2, delete).len(), 100);
+        assert_eq!(wave(&mut world, &kv, 0..2, delete).len(), 100);
     }
     let order = Order::SetAgreed { namespace: "default".into(), is_agreed: true };
     world.order_for_client(NodeIndex(0), order);
@@ -109,7 +124,7 @@ fn existed_amid_a_switch(seed: u64, nodes: u8, from: Consistency, is_deleted: bo
         while world.next(end).is_some() {}
         partition.end(1, &mut world);
     }
-    wave(&mut world, &kv, nodes, delete)
+    wave(&mut world, &kv, 0..nodes, delete)
 }
 
 #[test]
@@ -131,4 +146,26 @@ fn a_plain_delete_counts_right_or_fails_while_its_namespace_becomes_agreed() {
             assert!(!existed.contains(&is_deleted), "{nodes} nodes, seed {seed}");
         }
     }
+}
+
+/// What deletes say at an owner that restarts and has missed the writes, while some of its messages are slow.
+fn existed_at_a_late_owner(seed: u64) -> Vec<bool> {
+    let mut cluster = Cluster::new(3, 3);
+    cluster.disk = Some(Duration::ZERO..=Duration::from_micros(100));
+    cluster.records = Some(Durability::Written);
+    let (mut world, kv) = started(seed, cluster, Consistency::Quorum);
+    let late = NodeIndex(2);
+    world.crash(late);
+    assert_eq!(wave(&mut world, &kv, 0..2, put).len(), 100);
+    let (chance, most) = (Chance::percent(10), Duration::from_millis(100));
+    Fault::Delay(Delay { scope: Scope::From(late), chance, most }).begin(2, &mut world);
+    world.start(late);
+    wave(&mut world, &kv, 2..3, delete)
+}
+
+#[test]
+fn a_delete_counts_right_or_fails_if_a_repair_overtakes_it() {
+    let existed = Vec::from_iter((0..10).flat_map(existed_at_a_late_owner));
+    assert!(existed.len() >= 500, "{} succeed", existed.len());
+    assert!(!existed.contains(&false));
 }

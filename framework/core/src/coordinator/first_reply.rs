@@ -4,7 +4,8 @@
 //! may have missed a write, or hold the first attempt. But a quorum has answered the first. So the freshest of those
 //! replies goes to the app with the last one, since only the app knows which part of a reply it needs.
 //!
-//! An answer is an **echo** if the replica has read the write itself, which a repair or a copy has brought there.
+//! An answer is an **echo** if the replica has read the write itself, which a repair or a copy has brought there. It
+//! says nothing about what the write has replaced, so it is no part of the quorum of replies.
 
 use bytes::Bytes;
 use smallvec::SmallVec;
@@ -18,7 +19,7 @@ use crate::coordinator::{Coordinator, Out};
 use crate::failure::Failure;
 use crate::id::{RequestId, Seat};
 use crate::peer::Response;
-use crate::quorum::Tally;
+use crate::quorum::{Replicas, Tally, WriteState};
 use crate::record::Version;
 
 impl Op {
@@ -34,6 +35,38 @@ impl Op {
     pub(super) fn has_lost_its_reply(&self) -> bool {
         let may_have_replaced = self.is_maybe_written && !self.is_clocked;
         self.plan.reconcile == Reconcile::App && may_have_replaced && self.first_reply.is_none()
+    }
+
+    /// A failure, if this attempt has its quorum only with echoes. Those that have replied may all have missed a write.
+    #[inline]
+    pub(super) fn lack_of_replies(&self, state: WriteState) -> Option<Failure> {
+        let Stage::Write(write) = &self.stage else {
+            unreachable!("the stage was matched");
+        };
+        let unwritten = match state {
+            _ if self.plan.reconcile == Reconcile::Freshest => return None,
+            WriteState::Open | WriteState::OutOfReach => return None,
+            WriteState::Done => &[][..],
+            WriteState::Superseded => &write.unwritten,
+        };
+        let is_echo = |answer: &ReplicaAnswer| seen::has_version(&answer.seen, write.stamp);
+        if self.is_sloppy || self.first_reply.is_some() || !write.answers.iter().any(is_echo) {
+            return None;
+        }
+        // Each acknowledged write is at a majority of the owners, also while the partition moves.
+        let owners = self.quorums.of_owners();
+        let wanted = self.quorums.wanted().min(owners.count() / 2 + 1);
+        let replies = write.answers.iter().chain(unwritten).filter(|it| !is_echo(it));
+        let acked = replies.map(|it| it.replica).collect::<Replicas>().within(owners).count();
+        (acked < wanted).then_some(Failure::QuorumNotMet { acked, wanted, may_have_happened: true })
+    }
+
+    /// Leaves the answers that the reply of a finished attempt is made of.
+    #[inline]
+    pub(super) fn drop_echoes(&mut self) {
+        if let Stage::Write(write) = &mut self.stage {
+            drop_echoes(&mut write.answers, write.stamp);
+        }
     }
 
     /// The freshest of the owners' replies to this attempt, if the app reconciles them and they are a quorum.
@@ -59,10 +92,12 @@ impl Op {
 }
 
 impl Coordinator {
-    /// Whether a write must wait, since this node has just started and is linked to less than a quorum. If it were
-    /// stored here now, a repair could bring it to the other owners first, and all their answers would be echoes.
+    /// Whether a write must wait, since this node has just started and may send it to less than a quorum. If it
+    /// were stored here now, a repair could bring it to the other owners first, and all their answers would be echoes.
     pub(super) fn awaits_links(&self, op: &Op) -> bool {
-        let is_unlinked = |seat| seat != self.seat && self.view.health.id(seat).is_none();
+        let will_testify = |seat| self.view.doubts(seat) && self.is_alive(seat);
+        let is_unlinked =
+            |seat| seat != self.seat && (self.view.health.id(seat).is_none() || will_testify(seat));
         op.plan.kind == Kind::Write
             && op.plan.reconcile == Reconcile::App
             && !op.is_sloppy
@@ -97,7 +132,7 @@ impl Coordinator {
 }
 
 /// Drops the echoes of the write `stamp`, if there is another answer.
-pub(super) fn drop_echoes(answers: &mut SmallVec<[ReplicaAnswer; 3]>, stamp: Version) {
+fn drop_echoes(answers: &mut SmallVec<[ReplicaAnswer; 3]>, stamp: Version) {
     let is_echo = |answer: &ReplicaAnswer| seen::has_version(&answer.seen, stamp);
     if !all_saw_the_same(answers) && !answers.iter().all(is_echo) {
         answers.retain(|answer| !is_echo(answer));

@@ -22,7 +22,6 @@ use smallvec::SmallVec;
 
 use crate::actor::{Now, Outbox};
 use crate::app::Reconcile;
-use crate::coordinator::first_reply::drop_echoes;
 use crate::coordinator::op::{Again, Op, ReplicaAnswer, Stage, Write};
 use crate::coordinator::{Coordinator, Out, Verdict};
 use crate::failure::Failure;
@@ -162,7 +161,7 @@ impl Coordinator {
         if op.has_fallbacks() {
             prefer_replies_of_owners(op);
         }
-        let Stage::Write(write) = &mut op.stage else {
+        let Stage::Write(write) = &op.stage else {
             unreachable!("the stage was matched");
         };
         if !crate::planted!("not-past-newer") {
@@ -170,9 +169,12 @@ impl Coordinator {
         }
         let Write { tally, newest, stamp, fenced, .. } = *write;
         let state = tally.write_state();
+        if let Some(failure) = op.lack_of_replies(state) {
+            return if tally.has_open() { Verdict::Wait } else { Verdict::End(Err(failure)) };
+        }
         match state {
             WriteState::Open | WriteState::OutOfReach => {}
-            WriteState::Done => drop_echoes(&mut write.answers, stamp),
+            WriteState::Done => op.drop_echoes(),
             WriteState::Superseded => {
                 op.note_first_reply();
                 self.seal_for(op);

@@ -1,4 +1,6 @@
-//! A clocked delete says whether there was a value, unless another write of its key is in flight or in doubt.
+//! A delete at a majority says whether there was a value, unless another write of its key is in flight or in doubt.
+
+use std::collections::BTreeSet;
 
 use peer_ring_sim_core::check::Violation;
 use peer_ring_sim_core::subject::EntryOf;
@@ -14,6 +16,24 @@ pub const NAME: &str = "existed";
 /// # Errors
 /// The first delete whose reply contradicts the write before it.
 pub fn check(history: &History, entries: &[EntryOf<Store>]) -> Result<(), Violation> {
+    check_keys(history, entries, |_| true)
+}
+
+/// The same for plain deletes. It leaves out the keys that may expire, on which the owners' clocks may disagree.
+pub(crate) fn check_plain(history: &History, entries: &[EntryOf<Store>]) -> Result<(), Violation> {
+    let sets_expiry = |it: &&Operation| {
+        matches!(it.call, Call::Put { expires: Some(_), .. } | Call::Touch { .. })
+    };
+    let expiring =
+        BTreeSet::from_iter(history.operations().iter().filter(sets_expiry).map(|it| it.key));
+    check_keys(history, entries, |key| !expiring.contains(&key))
+}
+
+fn check_keys(
+    history: &History,
+    entries: &[EntryOf<Store>],
+    is_checked: impl Fn(u32) -> bool,
+) -> Result<(), Violation> {
     for entry in entries {
         let Some(Reply::Store { reply: peer_ring_kv::Reply::Done { existed, .. }, .. }) =
             entry.reply()
@@ -22,6 +42,7 @@ pub fn check(history: &History, entries: &[EntryOf<Store>]) -> Result<(), Violat
         };
         let is_this = |it: &&Operation| it.id == entry.id && it.call == Call::Delete;
         if let Some(delete) = history.operations().iter().find(is_this)
+            && is_checked(delete.key)
             && had_a_value(history, delete).is_some_and(|had| had != *existed)
         {
             let said =

@@ -115,6 +115,58 @@ fn an_echo_is_not_the_first_reply_of_a_write_that_is_stamped_again() {
     assert_eq!(world.reply(), Some(&Ok(Some(6))));
 }
 
+/// A drop that the first owner has run without a write that it has missed, and that the second has read itself.
+fn with_an_echo() -> World {
+    let mut world = dropping();
+    let stamp = world.stamp_to(0);
+    world.answer(0, executed(6, 10));
+    world.answer(1, echo(stamp));
+    assert_eq!(world.reply(), None);
+    world
+}
+
+#[test]
+fn a_drop_waits_for_a_reply_in_place_of_an_echo() {
+    let mut world = with_an_echo();
+    world.answer(2, executed(7, 20));
+    assert_eq!(world.reply(), Some(&Ok(Some(7))));
+}
+
+#[test]
+fn a_drop_ends_in_doubt_if_no_reply_comes_in_place_of_an_echo() {
+    let endings: [fn(&mut World); 4] = [
+        |world| world.answer(2, echo(world.stamp_to(2))),
+        |world| world.answer(2, Response::superseded(version(1 << 60))),
+        |world| world.refuse(2, Refusal::Overloaded),
+        |world| world.pass(millis(500)),
+    ];
+    for end in endings {
+        let mut world = with_an_echo();
+        end(&mut world);
+        assert!(world.reply().unwrap().as_ref().unwrap_err().may_have_happened());
+    }
+}
+
+#[test]
+fn a_drop_at_all_owners_needs_replies_from_only_a_majority() {
+    let mut world = World::primary();
+    world.ask(Plan::write(3, 3).reconciled_by_app(), &Note::Drop("k".into()));
+    world.answer(0, echo(world.stamp_to(0)));
+    for owner in [1, 2] {
+        world.answer(owner, executed(7, 20));
+    }
+    assert_eq!(world.reply(), Some(&Ok(Some(7))));
+}
+
+#[test]
+fn a_drop_is_not_stamped_again_if_only_one_owner_has_said_what_it_replaces() {
+    let mut world = dropping();
+    world.answer(0, echo(world.stamp_to(0)));
+    world.answer(1, unwritten(version(1 << 60), 6, 10));
+    world.refuse(2, Refusal::Overloaded);
+    assert!(world.reply().unwrap().as_ref().unwrap_err().may_have_happened());
+}
+
 /// A drop that has found 7. Its leader has refused, so all owners have its second stamp.
 fn sent_with_a_second_stamp() -> World {
     let mut world = dropping();
@@ -244,6 +296,22 @@ fn a_node_that_has_just_started_stores_no_drop_before_it_is_linked_to_a_quorum()
         world.answer(owner, executed(7, 20));
     }
     assert_eq!(world.reply(), Some(&Ok(Some(7))));
+}
+
+#[test]
+fn a_node_that_has_just_started_stores_no_drop_before_a_quorum_has_testified() {
+    let mut world = World::primary();
+    let mut trust = crate::reconfiguration::witness::Trust::default();
+    trust.doubts.unheard.extend([1, 2].map(|it| (world.owner(it).0, crate::actor::Wall(1))));
+    let view = world.coordinator.view.clone();
+    let health = Arc::new(Health::clone(&view.health).with_trust(trust));
+    world.tell(In::View(View { health, ..view.clone() }));
+    world.ask(Plan::write(3, 2).reconciled_by_app(), &Note::Drop("k".into()));
+    world.pass(millis(5));
+    assert_eq!((world.asked(), world.reply()), (vec![], None));
+    world.tell(In::View(view));
+    world.pass(millis(50));
+    assert!(world.asked().contains(&0));
 }
 
 /// The only command has become a change, with this first reply.
