@@ -1,5 +1,5 @@
-//! Outside agreed namespaces, a delete sees a change that was acknowledged before it, though the owners that answer may
-//! not have heard of the decision.
+//! What a delete counts outside agreed namespaces: just after a change, while the consistency is switched, and at an
+//! owner that has missed the key's last write.
 
 use std::ops::Range;
 use std::time::Duration;

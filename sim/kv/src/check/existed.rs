@@ -89,4 +89,18 @@ mod tests {
         assert!(verdict(false, false).unwrap_err().contains("no value, but"));
         assert!(verdict(true, true).unwrap_err().contains("was not there"));
     }
+
+    #[test]
+    fn a_plain_delete_is_reported_unless_its_own_key_may_expire() {
+        let is_reported = |first| {
+            let calls = (1..).zip([first, "put key-0", "delete key-0"]).map(|(id, words)| {
+                (0, words, peer_ring_kv::Reply::Done { version: level_version(id), existed: false })
+            });
+            let entries = level_entries(calls);
+            check_plain(&History::of(&entries), &entries).is_err()
+        };
+        assert!(is_reported("put key-1"));
+        assert!(is_reported("put key-1 for 1s"));
+        assert!(!is_reported("put key-0 for 1s"));
+    }
 }

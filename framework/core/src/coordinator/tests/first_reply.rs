@@ -410,3 +410,83 @@ fn a_clocked_write_that_becomes_plain_does_not_send_its_probe_again() {
     world.pass(millis(5));
     assert_ne!(world.stamp_to(0).stamp, Stamp::PROBE);
 }
+
+#[test]
+fn an_echo_counts_for_a_write_that_is_sloppy_or_not_reconciled() {
+    let plan = Plan::write(3, 2);
+    for (apps, plan) in [(sample::apps(), plan), (sample::loose_apps(), plan.reconciled_by_app())] {
+        let mut world = World::primary();
+        let (seat, settings) = (world.owner(0), Settings::default());
+        world.coordinator = Coordinator::new(seat, NodeId(7), ActorId::Shard(0), settings, apps);
+        world.set_down(&[]);
+        world.ask(plan, &Note::Drop("k".into()));
+        world.answer(0, executed(7, 20));
+        world.answer(1, echo(world.stamp_to(1)));
+        assert_eq!(world.reply(), Some(&Ok(Some(7))));
+    }
+}
+
+#[test]
+fn a_drop_with_an_echo_is_sent_again_to_owners_that_have_turned_it_away() {
+    let mut world = dropping();
+    world.answer(0, echo(world.stamp_to(0)));
+    for owner in [1, 2] {
+        world.refuse(owner, Refusal::WrongEpoch);
+    }
+    world.pass(millis(5));
+    for owner in [1, 2] {
+        world.answer(owner, executed(7, 20));
+    }
+    assert_eq!(world.reply(), Some(&Ok(Some(7))));
+}
+
+#[test]
+fn a_replica_that_has_not_written_does_not_reply_in_place_of_an_echo() {
+    let mut world = with_an_echo();
+    world.answer(2, unwritten(version(1 << 60), 9, 1 << 60));
+    assert_eq!(world.reply(), Some(&not_met(1, true)));
+}
+
+#[test]
+fn an_echo_counts_for_a_second_stamp() {
+    let mut world = sent_with_a_second_stamp();
+    world.answer(1, executed(9, 30));
+    world.answer(2, echo(world.stamp_to(2)));
+    assert_eq!(world.reply(), Some(&Ok(Some(7))));
+}
+
+#[test]
+fn a_drop_at_one_owner_needs_only_one_reply_besides_an_echo() {
+    let mut world = World::primary();
+    world.ask(Plan::write(3, 1).reconciled_by_app(), &Note::Drop("k".into()));
+    world.answer(0, echo(world.stamp_to(0)));
+    world.answer(1, executed(7, 20));
+    assert_eq!(world.reply(), Some(&Ok(Some(7))));
+}
+
+#[test]
+fn a_target_does_not_reply_in_place_of_an_owners_echo() {
+    let mut world = World::primary();
+    world.begin_without(1);
+    world.ask(Plan::write(3, 2).reconciled_by_app(), &Note::Drop("k".into()));
+    world.answer(1, echo(world.stamp_to(1)));
+    for index in [0, 3] {
+        world.answer(index, executed(7, 20));
+    }
+    assert_eq!(world.reply(), None);
+    world.answer(2, executed(7, 20));
+    assert_eq!(world.reply(), Some(&Ok(Some(7))));
+}
+
+#[test]
+fn a_drop_does_not_wait_for_the_testimony_of_owners_that_are_down() {
+    let mut world = World::primary();
+    world.set_down(&[1, 2]);
+    let mut trust = crate::reconfiguration::witness::Trust::default();
+    trust.doubts.unheard.extend([1, 2].map(|it| (world.owner(it).0, crate::actor::Wall(1))));
+    let view = world.coordinator.view.clone();
+    let health = Arc::new(Health::clone(&view.health).with_trust(trust));
+    world.tell(In::View(View { health, ..view }));
+    world.ask(Plan::write(3, 2).reconciled_by_app(), &Note::Drop("k".into()));
+    assert!(world.reply().is_some() || world.asked().contains(&0));
+}
