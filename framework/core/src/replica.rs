@@ -19,6 +19,7 @@ mod compute;
 mod copying;
 mod counts;
 mod digest;
+mod displaced;
 mod dropped;
 mod eviction;
 mod execute;
@@ -50,6 +51,7 @@ use bytes::Bytes;
 pub use checkpoint::{Checkpoint, Provenance, imaged_key};
 pub use counts::ReplicaCounts;
 pub use digest::digest;
+pub(crate) use displaced::Displaced;
 pub use generation::Loss;
 pub use groups::Groups;
 pub use heritage::Heritage;
@@ -119,6 +121,7 @@ pub struct ReplicaStore {
     full: Option<Arc<Groups>>,
     hints: Hints,
     replied: Replied,
+    displaced: Displaced,
     collector: Collector,
     acceptor: Acceptor,
     checkpointer: Checkpointer,
@@ -174,6 +177,7 @@ impl ReplicaStore {
             full: None,
             hints: Hints::default(),
             replied: Replied::default(),
+            displaced: Displaced::default(),
             collector: Collector::default(),
             acceptor: Acceptor::default(),
             checkpointer: Checkpointer::default(),

@@ -11,7 +11,7 @@ use peer_ring_core::storage::Durability;
 use peer_ring_kv::change::{Change, Edit};
 use peer_ring_kv::{Action, Command, Consistency, Kv, Namespace, Namespaces, Reply};
 use peer_ring_sim::Simulation;
-use peer_ring_sim::faults::{Delay, Fault, Partition, Scope};
+use peer_ring_sim::faults::{Delay, Fault, Partition, Reorder, Scope};
 use peer_ring_sim::subject::ask;
 use peer_ring_sim::world::cluster::Cluster;
 use peer_ring_sim::world::random::Chance;
@@ -161,6 +161,25 @@ fn existed_at_a_late_owner(seed: u64) -> Vec<bool> {
     Fault::Delay(Delay { scope: Scope::From(late), chance, most }).begin(2, &mut world);
     world.start(late);
     wave(&mut world, &kv, 2..3, delete)
+}
+
+#[test]
+fn a_delete_at_two_owners_succeeds_though_a_read_repair_overtakes_it() {
+    // One node deletes each even key, and the other reads it at once.
+    let delete_and_get = |key: String| match key.parse::<u8>().unwrap() {
+        even if even % 2 == 0 => delete(key),
+        odd => Action::Get { key: (odd - 1).to_string().into() },
+    };
+    for seed in 0..10 {
+        let (mut world, kv) = started(seed, Cluster::new(3, 3), Consistency::Quorum);
+        assert_eq!(wave(&mut world, &kv, 0..3, put).len(), 100);
+        world.crash(NodeIndex(2));
+        let (chance, most) = (Chance::percent(30), Duration::from_millis(50));
+        Fault::Reorder(Reorder { scope: Scope::From(NodeIndex(0)), chance, most })
+            .begin(1, &mut world);
+        let existed = wave(&mut world, &kv, 0..2, delete_and_get);
+        assert_eq!(existed.iter().filter(|it| **it).count(), 50, "seed {seed}");
+    }
 }
 
 #[test]

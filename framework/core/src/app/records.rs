@@ -26,7 +26,7 @@ use crate::key::Partitions;
 use crate::peer::Entry;
 use crate::rare::{Mark, reached};
 use crate::record::{Freshness, Record, RecordRef, Version};
-use crate::replica::{CacheMiss, HeldRecord, Table, Watermark, Watermarks};
+use crate::replica::{CacheMiss, Displaced, HeldRecord, Table, Watermark, Watermarks};
 
 /// What a command is allowed to do to records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -128,6 +128,7 @@ pub struct Records<'a> {
     /// it in its batch. A read only notes that it has met one of an undecided batch, and a plain write sees
     /// that batch only where it deletes.
     pub(crate) pending: &'a [Entry],
+    pub(crate) displaced: &'a Displaced,
 }
 
 impl Records<'_> {
@@ -250,7 +251,8 @@ impl Records<'_> {
     pub fn delete(&mut self, key: impl AsRef<[u8]>) -> bool {
         self.effects.has_looked.update(|has_looked| has_looked || !self.effects.is_hint);
         self.select(key.as_ref());
-        let mut was_live = self.selected().is_some_and(|record| record.is_live(self.wall));
+        let held = self.before_this_write().or_else(|| self.selected());
+        let mut was_live = held.is_some_and(|record| record.is_live(self.wall));
         let scratch = &self.effects.scratch;
         let find = |entries: &[Entry]| entries.binary_search_by(|entry| entry.key[..].cmp(scratch));
         if let Ok(at) = find(self.pending)
@@ -265,6 +267,22 @@ impl Records<'_> {
         }
         self.write(key.as_ref(), None, None);
         was_live
+    }
+
+    /// The selected record before this plain delete, without its value, if a repair has brought the tombstone first.
+    fn before_this_write(&self) -> Option<HeldRecord<'_>> {
+        let Grant::Write(by) = self.grant else { return None };
+        let Effects { writes, scratch, .. } = &*self.effects;
+        let displaced = self.displaced.get(by, scratch)?;
+        if self.table.get(scratch)?.freshness.version != by
+            || writes.iter().any(|it| it.key == scratch[..])
+        {
+            return None;
+        }
+        if self.wants_seen {
+            seen::note(&mut self.effects.seen.borrow_mut(), scratch, displaced.freshness);
+        }
+        Some(displaced.view().into())
     }
 
     /// The keys under `prefix` that an undecided change creates. No scan of this replica shows them yet. The

@@ -5,7 +5,8 @@
 //! replies goes to the app with the last one, since only the app knows which part of a reply it needs.
 //!
 //! An answer is an **echo** if the replica has read the write itself, which a repair or a copy has brought there. It
-//! says nothing about what the write has replaced, so it is no part of the quorum of replies.
+//! says nothing about what the write has replaced, so it is no part of the quorum of replies. Most overtaken deletes
+//! are spared that (see `replica/displaced.rs`).
 
 use bytes::Bytes;
 use smallvec::SmallVec;

@@ -136,6 +136,7 @@ impl ReplicaStore {
         obsolete: Watermark,
     ) -> Result<usize, Refusal> {
         self.note_repair(records);
+        self.note_displaced(records);
         self.merge(records, obsolete)
     }
 

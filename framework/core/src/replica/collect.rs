@@ -414,6 +414,7 @@ impl ReplicaStore {
         out.push(Out::WatermarksMoved);
         if (before.collected, before.lag.collected) != (marks.collected, marks.lag.collected) {
             self.replied.forget_below(marks.collected);
+            self.displaced.forget_below(marks.collected);
             self.remove_tombstones(now, b"");
         }
     }

@@ -148,6 +148,7 @@ impl ReplicaStore {
             partition: self.place.partition_among(),
             marks,
             pending,
+            displaced: &self.displaced,
         };
         let outcome = catch_unwind(AssertUnwindSafe(|| {
             let reply = handler.execute(&mut records, command);

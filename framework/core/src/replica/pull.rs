@@ -173,6 +173,7 @@ impl ReplicaStore {
         if self.note_repair(&records) {
             pull.proof = pull.proof.min(Proof::Covered);
         }
+        self.note_displaced(&records);
         if self.merge(&records, Watermark::NONE).ok()? > 0 {
             reached(Mark::RecordPulled);
         }

@@ -43,6 +43,7 @@ impl World {
             ring_epoch: Epoch(1),
             partition: (PartitionId(0), Partitions::new(1).unwrap()),
             pending: &[],
+            displaced: Displaced::NONE,
         }
     }
 

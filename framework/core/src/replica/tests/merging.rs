@@ -183,6 +183,64 @@ fn a_delete_finds_what_an_undecided_change_creates() {
     assert_eq!(dropped(&mut world, "k", version(20)), Some(0));
 }
 
+fn tombstone_of(key: &str, stamp: u64) -> Entry {
+    let mut entry = entry(key, 0, stamp);
+    entry.record.value = None;
+    entry
+}
+
+/// Whether the drop of `key` under `stamp` finds a value, and the version that it has read.
+fn found_by_drop(world: &mut World, key: &str, stamp: u64) -> (bool, Version) {
+    let Request::Execute(drop) = execute(&Note::Drop(key.into()), Some(stamp)) else { panic!() };
+    let answer = world.asked(Request::Execute(Execute { wants_seen: true, ..drop }));
+    let Response::Executed { reply, seen, .. } = answer else { panic!("{answer:?}") };
+    let [(_, read)] = crate::app::seen::entries(seen).unwrap()[..] else { panic!() };
+    (crate::app::decode::<Option<u64>>(&reply).unwrap().is_some(), read.version)
+}
+
+#[test]
+fn a_delete_that_a_repair_has_overtaken_finds_what_its_tombstone_has_replaced() {
+    let mut world = World::primary();
+    world.apply(vec![entry("k", 2, 10), tombstone_of("gone", 11), expiring("old", 2, 12, 2)]);
+    // The second repair brings nothing new.
+    for _ in 0..2 {
+        world.apply(["gone", "k", "never", "old"].map(|key| tombstone_of(key, 20)).to_vec());
+    }
+    assert_eq!(found_by_drop(&mut world, "k", 20), (true, version(10)));
+    assert_eq!(found_by_drop(&mut world, "gone", 20), (false, version(11)));
+    assert_eq!(found_by_drop(&mut world, "old", 20), (false, version(12)));
+    assert_eq!(found_by_drop(&mut world, "never", 20), (false, Version::NONE));
+    assert_eq!(found_by_drop(&mut world, "k", 30), (false, version(20)));
+}
+
+#[test]
+fn an_overtaken_delete_reads_itself_if_a_change_of_its_key_was_undecided() {
+    let mut world = World::primary();
+    let (writes, receipts) = (vec![entry("k", 2, 10)], Vec::new());
+    let batch = crate::change::Batch { writes, receipts, latest: Stamp(10) };
+    world.store.acceptor.registers.entry(3).undecided = Some(Arc::new(batch));
+    world.apply(vec![tombstone_of("k", 20)]);
+    assert_eq!(found_by_drop(&mut world, "k", 20), (false, version(20)));
+}
+
+#[test]
+fn only_the_latest_tombstones_keep_what_they_have_replaced() {
+    let mut world = World::primary();
+    world.apply((20..=84).rev().map(|stamp| tombstone_of(&stamp.to_string(), stamp)).collect());
+    assert_eq!(found_by_drop(&mut world, "20", 20), (false, version(20)));
+    assert_eq!(found_by_drop(&mut world, "21", 21), (false, Version::NONE));
+}
+
+#[test]
+fn a_recovering_replica_does_not_keep_what_a_tombstone_has_replaced() {
+    for is_recovering in [false, true] {
+        let mut world = World::of(1, is_recovering);
+        world.store.repair(&[tombstone_of("k", 20)], Watermark::NONE).unwrap();
+        let kept = world.store.displaced.get(version(20), &table_key_of("k"));
+        assert_eq!(kept.is_none(), is_recovering);
+    }
+}
+
 #[test]
 fn deletes_that_two_nodes_have_stamped_alike_each_get_their_own_first_answer() {
     let mut world = World::primary();

@@ -1,0 +1,69 @@
+//! What the latest tombstones that came by repair have replaced.
+//!
+//! A repair may overtake the delete that wrote its tombstone. The delete then reads what the tombstone has replaced, as
+//! if it had arrived with it. That is late enough: the delete had begun by then. If that record is not kept, the delete
+//! reads itself, and its answer is an echo (see `coordinator/first_reply.rs`).
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+
+use crate::hlc::Stamp;
+use crate::peer::Entry;
+use crate::record::{Freshness, Record, Version};
+use crate::replica::{ReplicaStore, Watermark};
+
+/// How many records a replica keeps. Only deletes in flight need one.
+const KEPT_MAX: usize = 64;
+
+/// The records with empty values, by the tombstone's version and key. They go for later ones, or with the tombstones.
+#[derive(Default)]
+pub(crate) struct Displaced(BTreeMap<(Version, Bytes), Record>);
+
+impl Displaced {
+    #[cfg(test)]
+    pub const NONE: &Self = &Self(BTreeMap::new());
+
+    /// What the tombstone of the write `stamp` has replaced under `key`.
+    #[inline]
+    pub fn get(&self, stamp: Version, key: &[u8]) -> Option<&Record> {
+        let from = self.0.range((stamp, Bytes::new())..);
+        let mut of_write = from.take_while(|((by, _), _)| *by == stamp);
+        of_write.find(|((_, at), _)| at == key).map(|(_, record)| record)
+    }
+
+    pub(super) fn forget_below(&mut self, collected: Watermark) {
+        self.0.retain(|(by, _), _| !collected.is_above(*by));
+    }
+}
+
+impl ReplicaStore {
+    /// Keeps what the plain deletes among `records` replace, which a repair is about to merge.
+    pub(super) fn note_displaced(&mut self, records: &[Entry]) {
+        // Any other replica may lack a write that it has acknowledged.
+        let place = &self.place;
+        if place.is_outsider() || !place.is_whole() || !place.has_caught_up() {
+            return;
+        }
+        for Entry { key, record: Record { freshness, value } } in records {
+            if value.is_some() || freshness.touched != Stamp::ZERO || freshness.expires != 0 {
+                continue;
+            }
+            let (held, has_value) = match self.table.get(key) {
+                Some(held) => (held.freshness, held.value.is_some()),
+                None => (Freshness::NONE, false),
+            };
+            // An undecided change may be acknowledged already, and would never reach the table.
+            let mut undecided = self.acceptor.registers.0.iter().flat_map(|it| &it.undecided);
+            if held >= *freshness || undecided.any(|it| it.writes.iter().any(|it| it.key == key)) {
+                continue;
+            }
+            let record = Record { freshness: held, value: has_value.then(Bytes::new) };
+            // A slice would keep the whole message.
+            self.displaced.0.insert((freshness.version, Bytes::copy_from_slice(key)), record);
+            if self.displaced.0.len() > KEPT_MAX {
+                self.displaced.0.pop_first();
+            }
+        }
+    }
+}
