@@ -334,6 +334,7 @@ impl ReplicaStore {
     /// Notes that this replica has recovered or joined.
     pub(super) fn note_filled(&mut self, now: Now, out: &mut Outbox<Out>) {
         self.note_filled_checkpoint();
+        self.displaced.forget_all();
         let Collector { marks, copied, .. } = self.collector;
         self.collector.first_fence = marks.fence;
         self.set_marks(now, Watermarks { complete: marks.complete.max(copied), ..marks }, out);

@@ -32,6 +32,11 @@ impl Displaced {
         of_write.find(|((_, at), _)| at == key).map(|(_, record)| record)
     }
 
+    /// A replica that has recovered or joined answers for its sources too, which may have held later records.
+    pub(super) fn forget_all(&mut self) {
+        self.0.clear();
+    }
+
     pub(super) fn forget_below(&mut self, collected: Watermark) {
         self.0.retain(|(by, _), _| !collected.is_above(*by));
     }
@@ -46,7 +51,8 @@ impl ReplicaStore {
             return;
         }
         for Entry { key, record: Record { freshness, value } } in records {
-            if value.is_some() || freshness.touched != Stamp::ZERO || freshness.expires != 0 {
+            let is_plain = freshness.touched == Stamp::ZERO && freshness.expires == 0;
+            if value.is_some() || !is_plain || !freshness.is_credible() {
                 continue;
             }
             let (held, has_value) = match self.table.get(key) {

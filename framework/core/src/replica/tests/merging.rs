@@ -1,6 +1,7 @@
 //! Merging two records with the same key, and sweeping expired records.
 
 use super::*;
+use crate::peer::Summarized;
 
 #[test]
 fn a_newer_record_replaces_an_older_one_in_whatever_order_they_come() {
@@ -239,6 +240,41 @@ fn a_recovering_replica_does_not_keep_what_a_tombstone_has_replaced() {
         let kept = world.store.displaced.get(version(20), &table_key_of("k"));
         assert_eq!(kept.is_none(), is_recovering);
     }
+}
+
+#[test]
+fn a_replica_that_is_filled_again_forgets_what_tombstones_have_replaced() {
+    for filled in [In::CaughtUp(ReplicaCounts::ALL), In::Joined(ReplicaCounts::ALL)] {
+        let mut world = World::primary();
+        world.apply(vec![tombstone_of("k", 20)]);
+        // It now answers for its sources too, and one of them may have held a value.
+        world.tell(filled);
+        assert_eq!(found_by_drop(&mut world, "k", 20), (false, version(20)));
+    }
+}
+
+#[test]
+fn refused_tombstones_push_out_nothing_that_a_delete_needs() {
+    let mut world = World::primary();
+    world.apply(vec![entry("k", 2, 10)]);
+    world.apply(vec![tombstone_of("k", 20)]);
+    let incredible = (0..64).map(|at| tombstone_of(&at.to_string(), u64::MAX)).collect();
+    assert_eq!(world.apply(incredible), refused(Refusal::BadCommand));
+    assert_eq!(found_by_drop(&mut world, "k", 20), (true, version(10)));
+}
+
+#[test]
+fn a_delete_that_a_pull_has_overtaken_finds_what_its_tombstone_has_replaced() {
+    let mut world = World::primary();
+    world.apply(vec![entry("k", 2, 10)]);
+    let (from, gone) = (world.ring.preference(PartitionId(0))[1], tombstone_of("k", 20));
+    let summary = Summary::Keys(vec![(gone.key.clone(), gone.record.freshness)]);
+    let summarized = Summarized { summary, marks: Watermarks::NONE, is_settled: false };
+    world.store.pull_request(from, false);
+    world.tell(In::Pulled { from, id: ID, response: Response::Summarized(summarized.into()) });
+    world.tell(In::Pulled { from, id: ID, response: Response::Fetched { records: vec![gone] } });
+    assert_eq!(world.read("k"), None);
+    assert_eq!(found_by_drop(&mut world, "k", 20), (true, version(10)));
 }
 
 #[test]
