@@ -94,7 +94,7 @@ impl Op {
 
 impl Coordinator {
     /// Whether a write must wait, since this node has just started and may send it to less than a quorum. If it
-    /// were stored here now, a repair could bring it to the other owners first, and all their answers would be echoes.
+    /// were stored here now, a repair could bring it to the other owners first, and their answers could be echoes.
     pub(super) fn awaits_links(&self, op: &Op) -> bool {
         let will_testify = |seat| self.view.doubts(seat) && self.is_alive(seat);
         let is_unlinked =
