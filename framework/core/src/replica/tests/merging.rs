@@ -1,6 +1,7 @@
 //! Merging two records with the same key, and sweeping expired records.
 
 use super::*;
+use crate::app::Grant;
 use crate::peer::Summarized;
 
 #[test]
@@ -298,4 +299,113 @@ fn a_recovering_replica_keeps_no_first_answer() {
     let mut echo = bytes::BytesMut::new();
     crate::app::seen::note(&mut echo, b"k", Freshness { version: stamp, ..Freshness::NONE });
     assert_eq!(world.store.replied.first(stamp, &echo.freeze()), None);
+}
+
+#[test]
+fn a_partly_recovered_replica_does_not_keep_what_a_tombstone_has_replaced() {
+    for (counts, is_kept) in [(ReplicaCounts::only(3), false), (ReplicaCounts::ALL, true)] {
+        let mut world = World::of(1, true);
+        world.tell(In::CaughtUp(counts));
+        world.store.repair(&[tombstone_of("k", 20)], Watermark::NONE).unwrap();
+        assert_eq!(world.store.displaced.get(version(20), &table_key_of("k")).is_some(), is_kept);
+    }
+}
+
+#[test]
+fn only_the_tombstone_of_a_plain_delete_keeps_what_it_has_replaced() {
+    let (mut amended, mut swept) = (tombstone_of("k", 20), tombstone_of("k", 20));
+    amended.record.freshness.touched = Stamp(21);
+    swept.record.freshness.expires = 2;
+    for record in [entry("k", 3, 20), amended, swept] {
+        let mut world = World::primary();
+        world.apply(vec![entry("k", 2, 10)]);
+        world.apply(vec![record.clone()]);
+        assert!(world.store.displaced.get(version(20), &record.key).is_none(), "{record:?}");
+    }
+}
+
+#[test]
+fn an_undecided_change_of_another_key_hides_nothing_from_an_overtaken_delete() {
+    let mut world = World::primary();
+    world.apply(vec![entry("k", 2, 10)]);
+    let (writes, receipts) = (vec![entry("other", 2, 11)], Vec::new());
+    let batch = crate::change::Batch { writes, receipts, latest: Stamp(11) };
+    world.store.acceptor.registers.entry(3).undecided = Some(Arc::new(batch));
+    world.apply(vec![tombstone_of("k", 20)]);
+    assert_eq!(found_by_drop(&mut world, "k", 20), (true, version(10)));
+}
+
+#[test]
+fn what_a_tombstone_has_replaced_goes_with_the_tombstone() {
+    let mut world = World::primary();
+    world.apply(vec![tombstone_of("k", 20)]);
+    for (stamp, is_kept) in [(20, true), (21, false)] {
+        let Version { epoch, stamp, .. } = version(stamp);
+        let mark = Watermark { epoch, stamp };
+        let marks = Watermarks { fence: mark, complete: mark, collected: mark, ..Watermarks::NONE };
+        world.store.set_marks(world.now, marks, &mut Outbox::new());
+        assert_eq!(world.store.displaced.get(version(20), &table_key_of("k")).is_some(), is_kept);
+    }
+}
+
+#[test]
+fn an_overtaken_delete_reads_the_write_that_has_superseded_it() {
+    let mut world = World::primary();
+    world.apply(vec![entry("k", 2, 10)]);
+    world.apply(vec![tombstone_of("k", 20)]);
+    world.apply(vec![entry("k", 3, 30)]);
+    let answer = world.run(&Note::Drop("k".into()), Some(20));
+    let Response::Superseded { seen, .. } = answer else { panic!("{answer:?}") };
+    assert_eq!(crate::app::seen::entries(seen).unwrap(), [(table_key_of("k"), freshness(30))]);
+}
+
+#[test]
+fn an_overtaken_delete_does_not_find_what_a_later_tombstone_has_replaced() {
+    let mut world = World::primary();
+    world.apply(vec![entry("k", 2, 10)]);
+    world.apply(vec![tombstone_of("k", 30)]);
+    assert!(world.store.displaced.get(version(20), &table_key_of("k")).is_none());
+}
+
+/// What two deletes of `k` in one command return, and the versions that they have read.
+fn deleted_twice(world: &World, grant: Grant) -> ([bool; 2], Vec<Version>) {
+    let mut effects = crate::app::Effects::default();
+    let mut records = Records {
+        table: world.store.table(),
+        effects: &mut effects,
+        app: AppId::of(sample::APP),
+        grant,
+        wants_seen: true,
+        notes_scans: false,
+        wall: world.now.wall,
+        epoch: world.since(),
+        ring_epoch: world.ring.epoch(),
+        partition: world.store.place.partition_among(),
+        marks: &Watermarks::NONE,
+        pending: &[],
+        displaced: &world.store.displaced,
+    };
+    let found = [records.delete("k"), records.delete("k")];
+    let seen = crate::app::seen::entries(effects.take_seen()).unwrap();
+    (found, seen.iter().map(|(_, it)| it.version).collect())
+}
+
+#[test]
+fn an_overtaken_command_that_deletes_a_key_twice_finds_it_once() {
+    let mut world = World::primary();
+    world.apply(vec![entry("k", 2, 10)]);
+    world.apply(vec![tombstone_of("k", 20)]);
+    let deleted = deleted_twice(&world, Grant::Write(version(20)));
+    assert_eq!(deleted, ([true, false], vec![version(10)]));
+}
+
+#[test]
+fn only_a_plain_write_finds_what_its_tombstone_has_replaced() {
+    let mut world = World::primary();
+    world.apply(vec![entry("k", 2, 10)]);
+    world.apply(vec![tombstone_of("k", 20)]);
+    for grant in [Grant::WriteBehind, Grant::ExecuteAndReplicate, Grant::Amend] {
+        let (found, read) = deleted_twice(&world, grant(version(20)));
+        assert_eq!((found, read[0]), ([false, false], version(20)));
+    }
 }
