@@ -1,4 +1,4 @@
-//! Merging two records with the same key, and sweeping expired records.
+//! Merging two records with the same key, what a delete then finds, and sweeping expired records.
 
 use super::*;
 use crate::app::Grant;
@@ -179,10 +179,15 @@ fn dropped(world: &mut World, key: &str, stamp: Version) -> Option<u64> {
 #[test]
 fn a_delete_finds_what_an_undecided_change_creates() {
     let mut world = World::primary();
-    let (writes, receipts) = (vec![entry("k", 2, 10)], Vec::new());
-    let batch = crate::change::Batch { writes, receipts, latest: Stamp(10) };
-    world.store.acceptor.registers.entry(3).undecided = Some(Arc::new(batch));
+    leave_undecided(&mut world, "k", 10);
     assert_eq!(dropped(&mut world, "k", version(20)), Some(0));
+}
+
+/// Gives the replica an undecided change that writes 2 under `key`.
+fn leave_undecided(world: &mut World, key: &str, stamp: u64) {
+    let (writes, receipts) = (vec![entry(key, 2, stamp)], Vec::new());
+    let batch = crate::change::Batch { writes, receipts, latest: Stamp(stamp) };
+    world.store.acceptor.registers.entry(3).undecided = Some(Arc::new(batch));
 }
 
 fn tombstone_of(key: &str, stamp: u64) -> Entry {
@@ -218,9 +223,7 @@ fn a_delete_that_a_repair_has_overtaken_finds_what_its_tombstone_has_replaced() 
 #[test]
 fn an_overtaken_delete_reads_itself_if_a_change_of_its_key_was_undecided() {
     let mut world = World::primary();
-    let (writes, receipts) = (vec![entry("k", 2, 10)], Vec::new());
-    let batch = crate::change::Batch { writes, receipts, latest: Stamp(10) };
-    world.store.acceptor.registers.entry(3).undecided = Some(Arc::new(batch));
+    leave_undecided(&mut world, "k", 10);
     world.apply(vec![tombstone_of("k", 20)]);
     assert_eq!(found_by_drop(&mut world, "k", 20), (false, version(20)));
 }
@@ -328,9 +331,7 @@ fn only_the_tombstone_of_a_plain_delete_keeps_what_it_has_replaced() {
 fn an_undecided_change_of_another_key_hides_nothing_from_an_overtaken_delete() {
     let mut world = World::primary();
     world.apply(vec![entry("k", 2, 10)]);
-    let (writes, receipts) = (vec![entry("other", 2, 11)], Vec::new());
-    let batch = crate::change::Batch { writes, receipts, latest: Stamp(11) };
-    world.store.acceptor.registers.entry(3).undecided = Some(Arc::new(batch));
+    leave_undecided(&mut world, "other", 11);
     world.apply(vec![tombstone_of("k", 20)]);
     assert_eq!(found_by_drop(&mut world, "k", 20), (true, version(10)));
 }
