@@ -1,4 +1,5 @@
 mod apps;
+mod deleting;
 mod dropping;
 mod generations;
 mod laying_out;
