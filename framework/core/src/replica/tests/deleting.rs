@@ -279,3 +279,14 @@ fn only_a_plain_write_finds_what_its_tombstone_has_replaced() {
         assert_eq!((found, read[0]), ([false, false], version(20)));
     }
 }
+
+#[test]
+fn an_overtaken_delete_that_arrives_again_finds_its_value_until_that_expires() {
+    let mut world = World::primary();
+    world.apply(vec![expiring("k", 2, 10, 1_500)]);
+    world.apply(vec![tombstone_of("k", 20)]);
+    for (wall, is_found) in [(1_000, true), (1_499, true), (1_500, false)] {
+        world.now.wall = Wall(wall);
+        assert_eq!(found_by_drop(&mut world, "k", 20), (is_found, version(10)));
+    }
+}
