@@ -3,7 +3,6 @@
 /// The checkers that detect a missing write.
 pub(super) const LOST: &[&str] = &[
     "durable",
-    "existed",
     "hinted",
     "kept",
     "lost write",

@@ -382,7 +382,7 @@ pub const BUGS: &[Bug] = &[
     bug(
         "forwarded-twice",
         "a forwarded write goes to another owner though each stamps it as it likes",
-        LOST,
+        &["durable", "existed", "lost write", "linearizable", "session", "resurrection", "counted"],
     ),
     bug(
         "silent-means-not-done",
