@@ -1,4 +1,4 @@
-# Alerts for Prometheus. `page` names a section of apps/cli/OPERATING.md.
+# Alerts for Prometheus. `page` names a section of docs/operating.md.
 groups:
   - name: peer-ring
     rules:

@@ -125,12 +125,17 @@ mod tests {
     fn every_command_that_is_shown_is_understood() {
         let pages = [
             include_str!("../../../README.md"),
-            include_str!("../../kv/README.md"),
-            include_str!("../../kv/SECURITY.md"),
-            include_str!("../../kv/QUEUES.md"),
-            include_str!("../OBSERVING.md"),
-            include_str!("../OPERATING.md"),
-            include_str!("../SETTINGS.md"),
+            include_str!("../../../docs/backup.md"),
+            include_str!("../../../docs/configuration.md"),
+            include_str!("../../../docs/first-cluster.md"),
+            include_str!("../../../docs/first-simulation.md"),
+            include_str!("../../../docs/monitoring.md"),
+            include_str!("../../../docs/namespaces.md"),
+            include_str!("../../../docs/operating.md"),
+            include_str!("../../../docs/queues.md"),
+            include_str!("../../../docs/security.md"),
+            include_str!("../../../docs/sidecars.md"),
+            include_str!("../../../docs/watches.md"),
             include_str!("../../../examples/sidecar/README.md"),
             include_str!("../../../examples/kubernetes/README.md"),
         ];

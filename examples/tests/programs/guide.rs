@@ -37,9 +37,9 @@ fn the_guide_shows_what_the_example_finds() {
     is_as_kept("examples/simulate_your_app.schedule", &schedule);
     is_as_kept("sim/guide/tickets.svg", &written(directory.path(), ".svg"));
 
-    let guide = Path::new(env!("CARGO_MANIFEST_DIR")).join("../sim/README.md");
+    let guide = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/first-simulation.md");
     let guide = fs::read_to_string(guide).unwrap();
     let (before, rest) = guide.split_once(BEGIN).unwrap();
     let (_, after) = rest.split_once(END).unwrap();
-    is_as_kept("sim/README.md", &format!("{before}{BEGIN}{schedule}{END}{after}"));
+    is_as_kept("docs/first-simulation.md", &format!("{before}{BEGIN}{schedule}{END}{after}"));
 }

@@ -1,4 +1,4 @@
-# A cluster of one node, for this machine only. /usr/share/doc/peer-ring has OPERATING.md, which sets up a
+# A cluster of one node, for this machine only. /usr/share/doc/peer-ring has operating.md, which sets up a
 # cluster, and node.yml, which has every field.
 data:
   directory: /var/lib/peer-ring/data

@@ -65,7 +65,7 @@ fn is(members: &[String], member: &str) -> bool {
     members.iter().any(|it| it == member)
 }
 
-/// Milliseconds, for the table in `discovery/README.md`.
+/// Milliseconds, for the table in `docs/benchmarks.md`.
 fn millis(times: &[(&str, Duration)]) -> String {
     let said = times.iter().map(|(what, time)| format!("{what} {} ms", time.as_millis()));
     said.collect::<Vec<_>>().join(", ")

@@ -254,7 +254,7 @@ fn http_tells_the_budget_in_headers_and_amends_it() {
     assert_eq!(hits(r#"rule="shop.path",by="owners",outcome="shadowed""#), Some(1));
     assert_eq!(cluster.metric(0, r#"peer_ring_limiter_overshoot_max{rule="shop.path"}"#), Some(10));
     let (metrics, page) =
-        (client.get("/metrics").unwrap().body, include_str!("../../../limiter/README.md"));
+        (client.get("/metrics").unwrap().body, include_str!("../../../../docs/rate-limits.md"));
     let names = metrics
         .lines()
         .filter_map(|line| line.strip_prefix("# TYPE peer_ring_limiter_")?.split(' ').next());

@@ -94,7 +94,7 @@ fn the_binary_simulates_it_and_explains_its_schedules() {
 fn the_page_lists_every_metric() {
     let (metrics, page) = (
         one("").client(0).get("/metrics").unwrap().body,
-        include_str!("../../../pubsub/README.md"),
+        include_str!("../../../../docs/pubsub.md"),
     );
     let names = metrics
         .lines()

@@ -11,7 +11,7 @@ const HOSTS: [&str; 2] = ["host-a", "host-b"];
 
 /// The file of the README for two hosts.
 fn two_hosts() -> &'static str {
-    let readme = include_str!("../../../../README.md");
+    let readme = include_str!("../../../../docs/first-cluster.md");
     let mut blocks = readme.split("```yaml\n").skip(1).filter_map(|rest| rest.split("```").next());
     blocks.find(|block| block.contains("host-a")).unwrap()
 }
@@ -63,7 +63,7 @@ fn two_nodes_with_the_file_for_two_hosts_form_a_cluster() {
 
 #[test]
 fn the_table_of_errors_has_every_failure() {
-    let (_, errors) = include_str!("../../../kv/README.md").split_once("\n## Errors").unwrap();
+    let errors = include_str!("../../../../docs/errors.md");
     for code in peer_ring::Failure::CODES {
         assert!(errors.contains(&format!("`{code}`")), "{code}");
     }

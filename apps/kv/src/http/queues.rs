@@ -1,4 +1,4 @@
-//! The routes of [queues](crate::queue), under `/v1/queues/{namespace}`. `QUEUES.md` describes them.
+//! The routes of [queues](crate::queue), under `/v1/queues/{namespace}`. `docs/queues.md` describes them.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -209,7 +209,7 @@ mod tests {
 
     #[test]
     fn the_readme_lists_every_command_and_no_other() {
-        let readme = include_str!("../../README.md");
+        let readme = include_str!("../../../../docs/redis.md");
         let (_, section) = readme.split_once("\n## Redis commands\n").unwrap();
         let (table, _) = section.split_once("\n### ").unwrap();
         let listed = table.lines().filter_map(|line| line.strip_prefix("| `")?.split('`').next());
@@ -220,7 +220,7 @@ mod tests {
         };
         assert_eq!(listed.collect::<Vec<_>>(), wanted(false));
         let (_, section) =
-            include_str!("../../COLLECTIONS.md").split_once("\n## Commands\n").unwrap();
+            include_str!("../../../../docs/collections.md").split_once("\n## Commands\n").unwrap();
         let rows = section.lines().skip(1).take_while(|line| line.starts_with('|'));
         let mut listed: Vec<_> = rows.flat_map(|row| row.split('`').skip(1).step_by(2)).collect();
         listed.sort_unstable();

@@ -268,7 +268,7 @@ mod tests {
 
     #[test]
     fn the_readme_explains_the_code_of_every_failure() {
-        let readme = include_str!("../../README.md");
+        let readme = include_str!("../../../../docs/errors.md");
         let may_have_happened = true;
         for failure in [
             Failure::QuorumNotMet { acked: 1, wanted: 2, may_have_happened },

@@ -219,7 +219,7 @@ fn the_page_of_metrics_lists_all_that_there_are() {
             (name, _) => name.to_owned(),
         })
         .collect();
-    let page = include_str!("../../METRICS.md").split('`');
+    let page = include_str!("../../../../docs/metrics.md").split('`');
     let listed = page.filter(|word| word.starts_with("peer_ring_")).map(str::to_owned);
     assert_eq!(listed.collect::<BTreeSet<_>>(), shown);
 }
