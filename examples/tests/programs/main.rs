@@ -14,6 +14,7 @@ mod harness;
 mod leaderless_kv;
 mod limit_layer;
 mod maelstrom;
+mod manual;
 mod namespaces;
 mod parity;
 mod peer_ring_http;

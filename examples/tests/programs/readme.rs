@@ -1,16 +1,39 @@
-//! The README's app is the example, and does what the README says.
+//! The examples do what the README and the first pages of the manual say.
 
+use std::path::Path;
 use std::process::Command;
+
+const FIRST_APP: &str = include_str!("../../../docs/first-app.md");
+const FIRST_SIMULATION: &str = include_str!("../../../docs/first-simulation.md");
 
 #[test]
 fn the_app_of_the_readme_runs_as_it_is_shown() {
     let (_, program) = include_str!("../../first_app.rs").split_once("\n\n").unwrap();
-    let readme = include_str!("../../../README.md");
-    assert!(readme.contains(&format!("```rust\n{program}```")), "the README shows another program");
+    for page in [include_str!("../../../README.md"), FIRST_APP] {
+        assert!(page.contains(&format!("```rust\n{program}```")), "a page shows another program");
+        assert!(page.contains("prints 1, 2 and 3"));
+    }
     let example = Command::new(env!("CARGO_BIN_EXE_first_app")).output().unwrap();
     assert!(example.status.success(), "{}", String::from_utf8_lossy(&example.stderr));
     assert_eq!(String::from_utf8_lossy(&example.stdout), "1\n2\n3\n");
-    assert!(readme.contains("prints 1, 2 and 3"));
+}
+
+#[test]
+fn the_examples_of_the_first_pages_print_what_those_say() {
+    let programs = Path::new(env!("CARGO_BIN_EXE_first_app")).parent().unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    for page in [FIRST_APP, FIRST_SIMULATION] {
+        let commands: Vec<_> = page.lines().filter(|line| line.starts_with("cargo ")).collect();
+        assert!(!commands.is_empty());
+        for command in commands {
+            let rest = command.strip_prefix("cargo run -p peer-ring-examples --bin ").unwrap();
+            let (name, printed) = rest.split_once("# prints: ").unwrap();
+            let mut example = Command::new(programs.join(name.trim()));
+            let output = example.current_dir(folder.path()).output().unwrap();
+            let said = String::from_utf8_lossy(&output.stdout);
+            assert!(output.status.success() && said.contains(printed), "{command}: {output:?}");
+        }
+    }
 }
 
 #[test]

@@ -27,6 +27,12 @@ pub fn run(arguments: &[&str]) -> (Option<i32>, String) {
     start(arguments, &[]).ended(patience)
 }
 
+/// Starts the binary with `folder` as its working directory.
+#[cfg(feature = "sim")]
+pub fn start_in(folder: &std::path::Path, arguments: &[&str]) -> Process {
+    Process::start(command(arguments).current_dir(folder))
+}
+
 fn spawn(arguments: &[&str], [stdin, stdout, stderr]: [Stdio; 3]) -> Process {
     Process::of(command(arguments).stdin(stdin).stdout(stdout).stderr(stderr).spawn().unwrap())
 }
