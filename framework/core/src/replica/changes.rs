@@ -135,6 +135,7 @@ impl ReplicaStore {
         records: &[Entry],
         obsolete: Watermark,
     ) -> Result<usize, Refusal> {
+        check_credible(records)?;
         self.note_repair(records);
         self.note_displaced(records);
         self.merge(records, obsolete)

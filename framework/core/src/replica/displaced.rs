@@ -16,7 +16,8 @@ use crate::replica::{ReplicaStore, Watermark};
 /// How many records a replica keeps. Only deletes in flight need one.
 const KEPT_MAX: usize = 64;
 
-/// The records with empty values, by the tombstone's version and key. They go for later ones, or with the tombstones.
+/// The records with empty values, by the tombstone's version and key. They go for later ones, with the tombstones, or when
+/// the replica recovers or joins.
 #[derive(Default)]
 pub(crate) struct Displaced(BTreeMap<(Version, Bytes), Record>);
 
@@ -43,7 +44,7 @@ impl Displaced {
 }
 
 impl ReplicaStore {
-    /// Keeps what the plain deletes among `records` replace, which a repair is about to merge.
+    /// Keeps what the plain deletes among `records` replace, which a repair is about to merge. They must be credible.
     pub(super) fn note_displaced(&mut self, records: &[Entry]) {
         // Any other replica may lack a write that it has acknowledged.
         let place = &self.place;
@@ -52,7 +53,7 @@ impl ReplicaStore {
         }
         for Entry { key, record: Record { freshness, value } } in records {
             let is_plain = freshness.touched == Stamp::ZERO && freshness.expires == 0;
-            if value.is_some() || !is_plain || !freshness.is_credible() {
+            if value.is_some() || !is_plain {
                 continue;
             }
             let (held, has_value) = match self.table.get(key) {

@@ -10,6 +10,7 @@ use crate::actor::{Now, Outbox};
 use crate::id::Seat;
 use crate::peer::{Entry, Refusal, Request, Response, Summarize, Summarized};
 use crate::rare::{Mark, reached};
+use crate::replica::changes::check_credible;
 use crate::replica::checkpoint::Proof;
 use crate::replica::{Branch, Lag, Out, ReplicaStore, Room, Summary, Watermark, Watermarks, tree};
 
@@ -170,6 +171,7 @@ impl ReplicaStore {
             let grows = |entry: &mut Entry| self.would_grow(std::slice::from_ref(entry));
             pull.is_partial |= records.extract_if(.., grows).count() > 0;
         }
+        check_credible(&records).ok()?;
         if self.note_repair(&records) {
             pull.proof = pull.proof.min(Proof::Covered);
         }

@@ -290,3 +290,14 @@ fn an_overtaken_delete_that_arrives_again_finds_its_value_until_that_expires() {
         assert_eq!(found_by_drop(&mut world, "k", 20), (is_found, version(10)));
     }
 }
+
+#[test]
+fn a_tombstone_in_a_refused_batch_hides_no_later_value_from_its_delete() {
+    let mut world = World::primary();
+    let batch = vec![tombstone_of("k", 20), tombstone_of("other", u64::MAX)];
+    assert_eq!(world.apply(batch), refused(Refusal::BadCommand));
+    world.apply(vec![entry("k", 2, 15)]);
+    for _ in 0..2 {
+        assert_eq!(found_by_drop(&mut world, "k", 20), (true, version(15)));
+    }
+}
