@@ -172,7 +172,7 @@ pub trait App: Clone + Send + 'static {
     /// Why not, for the operator.
     fn check_agreed(&self, namespace: &str) -> Result<(), String> {
         let is_known = self.agreed_namespaces().iter().any(|name| name == namespace);
-        if is_known { Ok(()) } else { Err(format!("there is no namespace {namespace:?}")) }
+        if is_known { Ok(()) } else { Err(erased::no_such_namespace(namespace)) }
     }
 
     /// The [namespaces](App::namespace) that the app is configured with, if operators may change them.

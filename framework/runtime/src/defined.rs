@@ -2,10 +2,10 @@
 
 use std::sync::{MutexGuard, PoisonError};
 
-use peer_ring_core::app::App;
+use peer_ring_core::app::{App, Apps};
 use peer_ring_core::id::Epoch;
 
-use crate::handle::Handle;
+use crate::handle::{Handle, HandleState};
 
 /// An app, and the epoch of the definitions that it has.
 #[derive(Clone)]
@@ -27,7 +27,7 @@ impl<A: App> Handle<A> {
         let Some(ring) = self.view().ring.clone() else { return false };
         let mut transfers = self.shared.transfers.clone();
         transfers.fill_all_owners |= ring.fills_all_owners();
-        let counts = self.defined().app.replica_counts().into_iter().collect();
+        let counts = self.shared.current_apps().replica_counts();
         transfers.exchanges(usize::from(ring.replicas()).min(ring.members().len()), &counts)
     }
 
@@ -45,5 +45,19 @@ impl<A: App> Handle<A> {
     #[inline]
     pub(crate) fn is_behind(&self, known: &Defined<A>) -> bool {
         known.at != self.shared.links.routing().defined_at()
+    }
+}
+
+impl HandleState {
+    /// Copies of all apps, as they were given to the builder.
+    pub(crate) fn configured_apps(&self) -> Apps {
+        self.apps.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Copies of all apps, with the namespaces that the ring has now.
+    pub(crate) fn current_apps(&self) -> Apps {
+        let (mut apps, ring) = (self.configured_apps(), self.view.borrow().ring.clone());
+        ring.iter().filter_map(|ring| ring.definitions()).for_each(|all| apps.define(all));
+        apps
     }
 }

@@ -11,8 +11,7 @@ use actix_rt::ArbiterHandle;
 use futures::channel::oneshot;
 use futures::{StreamExt, TryFutureExt, stream};
 use peer_ring_core::actor::Wall;
-use peer_ring_core::app::App;
-use peer_ring_core::app::AppPanic;
+use peer_ring_core::app::{App, AppPanic, Apps};
 use peer_ring_core::coordinator::Ask;
 use peer_ring_core::failure::Failure;
 use peer_ring_core::handoff::transfer;
@@ -68,6 +67,8 @@ pub(crate) struct HandleState {
     /// The timeout of `tuning` in nanoseconds, which every request reads.
     pub timeout_ns: AtomicU64,
     pub transfers: transfer::Settings,
+    /// All apps, as they were given to the builder.
+    pub apps: Mutex<Apps>,
     /// An app that does not tell the positions of its records.
     pub without_positions: Option<&'static str>,
     pub link_bytes_max: usize,

@@ -203,12 +203,11 @@ impl<A: App> Node<A> {
     fn watch(&self, partitions: Partitions, directory: Option<PathBuf>) {
         let shared = Arc::clone(&self.handle.shared);
         let stopping = self.stopper().reached(ShutdownPhase::Stopping);
-        let app = self.handle.app().clone();
         self.handle.spawn(move || async move {
             tokio::select! {
                 biased;
                 () = stopping => {}
-                never = shared.say_what_is_new(app, partitions) => match never {},
+                never = shared.say_what_is_new(partitions) => match never {},
                 never = shared.say_what_is_stuck() => match never {},
                 never = shared.say_why_it_is_not_ready() => match never {},
                 never = shared.serve_overviews() => match never {},

@@ -38,6 +38,11 @@ pub trait ErasedApp: Send {
         self.agreed_namespaces().iter().any(|it| it == namespace)
     }
 
+    /// The error of [`App::check_agreed`], if there is one.
+    fn why_not_agreed(&self, namespace: &str) -> Option<String> {
+        (!self.may_agree(namespace)).then(|| no_such_namespace(namespace))
+    }
+
     /// See [`App::POSITION`].
     fn position(&self) -> Option<fn(&[u8]) -> Key>;
 
@@ -178,6 +183,10 @@ impl<A: App> ErasedApp for A {
             || self.check_agreed(namespace).is_ok()
     }
 
+    fn why_not_agreed(&self, namespace: &str) -> Option<String> {
+        self.check_agreed(namespace).err()
+    }
+
     fn position(&self) -> Option<fn(&[u8]) -> Key> {
         A::POSITION
     }
@@ -261,6 +270,11 @@ impl<A: App> ErasedApp for A {
     }
 }
 
+/// Why an app does not make a namespace agreed that is not its own.
+pub(super) fn no_such_namespace(namespace: &str) -> String {
+    format!("there is no namespace {namespace:?}")
+}
+
 /// The apps of one node, in the order of their ids.
 #[derive(Default)]
 pub struct Apps(Vec<(AppId, Box<dyn ErasedApp>)>);
@@ -300,6 +314,17 @@ impl Apps {
     #[must_use]
     pub fn agreed_namespaces(&self) -> BTreeSet<String> {
         self.0.iter().flat_map(|(_, app)| app.agreed_namespaces()).collect()
+    }
+
+    /// Whether any app lets an operator make `namespace` agreed; see [`App::check_agreed`].
+    ///
+    /// # Errors
+    /// The reason of the app that has the namespace, if one has.
+    pub fn check_agreed(&self, namespace: &str) -> Result<(), String> {
+        let reasons = self.0.iter().map(|(_, app)| app.why_not_agreed(namespace));
+        let Some(reasons) = reasons.collect::<Option<Vec<_>>>() else { return Ok(()) };
+        let unknown = no_such_namespace(namespace);
+        Err(reasons.into_iter().find(|it| *it != unknown).unwrap_or(unknown))
     }
 
     /// The union of all apps' [`App::definitions`].

@@ -297,7 +297,8 @@ impl NodeParts {
             tuning: watch::Sender::new(Tuning::of(config)),
             timeout_ns: AtomicU64::new(0),
             transfers: config.transfers.clone(),
-            without_positions: self.without_positions,
+            without_positions: self.apps.without_positions(),
+            apps: Mutex::new(self.apps),
             link_bytes_max: config
                 .links
                 .queue_bytes_max

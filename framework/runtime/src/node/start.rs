@@ -152,7 +152,7 @@ pub(crate) struct NodeParts {
     /// Whether the actors have started. They wait until the records are loaded.
     pub has_begun: watch::Receiver<bool>,
     /// An app that does not tell the positions of its records.
-    pub without_positions: Option<&'static str>,
+    pub apps: Apps,
     pub past: PreviousRun,
     /// The slot for persisting votes. `None` without a data directory.
     pub votes: Option<Arc<Slot>>,
@@ -283,7 +283,7 @@ impl NodeParts {
             keeper,
             has_begun,
             past,
-            without_positions: apps.without_positions(),
+            apps,
             votes,
         })
     }

@@ -6,7 +6,7 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
-use peer_ring_core::app::App;
+use peer_ring_core::app::Apps;
 use peer_ring_core::id::{Epoch, Seat};
 use peer_ring_core::key::Partitions;
 use peer_ring_core::ring::{Definition, Definitions, Member, Reason, Ring};
@@ -37,13 +37,10 @@ struct ChangeLogger {
 
 impl HandleState {
     /// Logs new rings and members that go down or return, for as long as the future is polled.
-    pub(crate) async fn say_what_is_new(
-        &self,
-        mut app: impl App,
-        partitions: Partitions,
-    ) -> Infallible {
+    pub(crate) async fn say_what_is_new(&self, partitions: Partitions) -> Infallible {
         let (mut view, mut news) = (self.view.clone(), ChangeLogger::default());
-        let configured = app.definitions();
+        let mut apps = self.configured_apps();
+        let configured = apps.definitions();
         let mut looks = interval(LOOK_EVERY);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -66,8 +63,8 @@ impl HandleState {
                     tracing::warn!("{line}");
                 }
             }
-            news.define(&view, &mut app);
-            for note in news.consistencies(&view, &app).into_iter().filter(|_| !self.is_sidecar) {
+            news.define(&view, &mut apps);
+            for note in news.consistencies(&view, &apps).into_iter().filter(|_| !self.is_sidecar) {
                 note.map_or_else(|it| tracing::warn!("{it}"), |it| tracing::info!("{it}"));
             }
             if is_look {
@@ -128,16 +125,16 @@ impl ChangeLogger {
         lines
     }
 
-    fn define(&mut self, view: &View, app: &mut impl App) {
+    fn define(&mut self, view: &View, apps: &mut Apps) {
         if let Some(ring) = view.ring.as_ref().filter(|it| it.defined_at() != self.defined_at) {
             self.defined_at = ring.defined_at();
-            ring.definitions().into_iter().for_each(|all| app.define(all));
+            ring.definitions().into_iter().for_each(|all| apps.define(all));
         }
     }
 
     /// A log line for each namespace whose consistency has changed, or at first differs from the one that
-    /// `app` would found it with. An error is a warning.
-    fn consistencies(&mut self, view: &View, app: &impl App) -> Vec<Result<String, String>> {
+    /// `apps` would found it with. An error is a warning.
+    fn consistencies(&mut self, view: &View, apps: &Apps) -> Vec<Result<String, String>> {
         let agreed = view.ring.as_ref().map(|ring| ring.agreed());
         let Some(agreed) = agreed.filter(|agreed| Some(*agreed) != self.agreed.as_ref()) else {
             return Vec::new();
@@ -145,7 +142,7 @@ impl ChangeLogger {
         let (before, why) = match self.agreed.replace(agreed.clone()) {
             Some(before) => (before, ""),
             None => (
-                app.agreed_namespaces().into_iter().collect(),
+                apps.agreed_namespaces(),
                 ", whatever the configuration says; `peer-ring namespace set` changes it",
             ),
         };
@@ -162,7 +159,7 @@ impl ChangeLogger {
             Ok(format!("the consistency of {name} is {consistency}{why}"))
         });
         let unfit = agreed.iter().filter_map(|name| {
-            let why = app.check_agreed(name).err()?;
+            let why = apps.check_agreed(name).err()?;
             Some(Err(format!(
                 "{name} is agreed, but this node does not serve it so: {why}. Mend the \
                  configuration, or run `peer-ring namespace set {name} --consistency quorum`"

@@ -111,7 +111,8 @@ async fn set_consistency<A: App + Sync>(State(handle): State<Handle<A>>, body: B
     // One that is no longer configured may still be listed.
     let is_listed =
         handle.view().ring.as_ref().is_some_and(|it| it.is_agreed(NamespaceId::of(&namespace)));
-    match handle.current_app().check_agreed(&namespace) {
+    let checked = handle.shared.current_apps().check_agreed(&namespace);
+    match checked {
         Err(why) if is_agreed || !is_listed => {
             refuse(StatusCode::CONFLICT, "cannot_be_agreed", &why)
         }
