@@ -75,7 +75,7 @@ pub use host::read_cache::ReadCacheSettings;
 pub use links::Transport;
 pub use node::stop::NodeFailure;
 #[doc(hidden)]
-pub use node::test_node;
+pub use node::{AnyApp, test_node};
 pub use node::{Builder, NoApp, Node, StartError};
 pub use operating::admin;
 pub use operating::orders::OrderError;

@@ -1,5 +1,6 @@
 //! A node that runs, and how it stops.
 
+mod any_app;
 mod builder;
 mod pieces;
 mod signals;
@@ -24,6 +25,7 @@ use peer_ring_discovery::{Facts, Source};
 use peer_ring_storage::DiskWriter;
 use tokio::sync::oneshot;
 
+pub use any_app::AnyApp;
 pub use builder::{Builder, NoApp, StartError};
 
 use crate::data::Persister;

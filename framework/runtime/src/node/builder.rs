@@ -20,7 +20,7 @@ use crate::handle::{Handle, HandleState};
 use crate::links::{self, ErasedTransport, Grpc, Listener, Transport};
 use crate::node::start::{NodeParts, PersistentState, Upkeep};
 use crate::node::stop::NodeFailure;
-use crate::node::{Node, system};
+use crate::node::{AnyApp, Node, system};
 use crate::operating::metrics::NodeMetrics;
 use crate::operating::stopping::Departure;
 use crate::operating::tuning::Tuning;
@@ -100,18 +100,28 @@ impl Node {
 impl Builder<NoApp> {
     /// Adds the first app, which receives the commands of [`Node::ask`].
     #[must_use]
-    pub fn app<A: App + Sync>(self, app: A) -> Builder<A> {
-        let Self { config, source, transport, mut apps, others, when_full, housekeeping, .. } =
-            self;
-        let (duplicate, routes) = (self.duplicate.or(apps.add(app.clone()).err()), None);
+    pub fn app<A: App + Sync>(mut self, app: A) -> Builder<A> {
+        self.duplicate = self.duplicate.or(self.apps.add(app.clone()).err());
+        self.with_first(app)
+    }
+
+    /// Goes on without a first app, for a caller that does not know the types of the apps.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn any_apps(self) -> Builder<AnyApp> {
+        self.with_first(AnyApp)
+    }
+
+    fn with_first<A>(self, app: A) -> Builder<A> {
+        let Self { config, source, transport, apps, others, when_full, housekeeping, .. } = self;
         Builder {
             config,
             source,
             transport,
-            routes,
+            routes: None,
             apps,
             others,
-            duplicate,
+            duplicate: self.duplicate,
             when_full,
             housekeeping,
             handoff_timeout: self.handoff_timeout,
