@@ -162,6 +162,9 @@ pub trait App: Clone + Send + 'static {
 
     /// The [namespaces](App::namespace) that are agreed when a cluster is founded. The app's own name
     /// stands for its [`Plan::primary`] commands without a namespace.
+    ///
+    /// In a running cluster, those without a [definition](App::definitions) become agreed when the first member starts
+    /// with the app. That needs a finalized upgrade.
     fn agreed_namespaces(&self) -> Vec<String> {
         vec![Self::NAME.to_owned()]
     }

@@ -952,6 +952,9 @@ pub struct Ring {
     /// The seats of the members that the collection of tombstones does not wait for, in order.
     #[prost(fixed64, repeated, tag = "27")]
     pub lapsed: ::prost::alloc::vec::Vec<u64>,
+    /// The namespaces without a definition that do not become agreed by themselves, in order.
+    #[prost(string, repeated, tag = "28")]
+    pub unagreed: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// The namespaces of a ring, and how far a change of them or of its partitions is.
 #[derive(Clone, PartialEq, ::prost::Message)]

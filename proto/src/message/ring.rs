@@ -49,6 +49,7 @@ pub(crate) fn encode(ring: &Ring) -> Bytes {
         suspected_at: ring.lineage().suspected_at.0,
         given_up: from_since(ring.epoch(), &ring.lineage().given_up),
         lapsed: ring.lineage().lapsed.iter().map(|seat| seat.0).collect(),
+        unagreed: ring.lineage().unagreed.iter().cloned().collect(),
         ..ring.to_parts().into()
     };
     ring.encode_to_vec().into()
@@ -63,11 +64,12 @@ pub(crate) fn decode(bytes: Bytes, limits: &WireLimits) -> Result<Ring, WireErro
     let (ancestors, suspects) = (ring.ancestors.clone(), ring.suspects.clone());
     let (suspected_at, given_up) = (Epoch(ring.suspected_at), ring.given_up.clone());
     let lapsed = ring.lapsed.iter().copied().map(Seat).collect();
+    let unagreed = ring.unagreed.iter().cloned().collect();
     let imposed =
         (ring.imposed_at > 0).then_some((Epoch(ring.imposed_at), NodeId(ring.imposed_by)));
     let (parts, mut lineage) = (Parts::try_from(ring)?, Lineage::default());
     (lineage.level, lineage.imposed, lineage.suspected_at) = (level, imposed, suspected_at);
-    lineage.lapsed = lapsed;
+    (lineage.lapsed, lineage.unagreed) = (lapsed, unagreed);
     for (runs, epochs) in
         [(generations, &mut lineage.generations), (given_up, &mut lineage.given_up)]
     {
@@ -97,6 +99,7 @@ fn count_members(bytes: &Bytes, limits: &WireLimits) -> Result<(), WireError> {
     const MEMBERS: u32 = 6;
     const AGREED: u32 = 15;
     const SHAPE: u32 = 16;
+    const UNAGREED: u32 = 28;
     let (mut count, mut agreed, mut shapes) = (0, 0, 0);
     for field in fields("a ring", bytes) {
         let field = field?;
@@ -107,7 +110,7 @@ fn count_members(bytes: &Bytes, limits: &WireLimits) -> Result<(), WireError> {
             count_definitions(&bytes[field.payload("a ring")?])?;
         }
         count += usize::from(number == MEMBERS);
-        agreed += usize::from(number == AGREED);
+        agreed += usize::from(number == AGREED || number == UNAGREED);
         check_count("agreed namespaces of a ring", agreed, AGREED_MAX)?;
         check_count("members of a ring", count, limits.members_max.min(PLACES_MAX))?;
     }

@@ -174,6 +174,8 @@ fn what_the_feature_level_adds_keeps_its_bytes_and_shuts_out_older_nodes() {
     let recovered = with(&lineage);
     lineage.lapsed = [ring.members()[1].seat()].into();
     let lapsed = with(&lineage);
+    lineage.unagreed = ["shop".to_owned()].into();
+    let unagreed = with(&lineage);
     let (partition, id) = (PartitionId(1), RequestId(18));
     let request =
         Request::Apply { partition, records: Vec::new(), as_primary: false, is_write: true };
@@ -198,6 +200,7 @@ fn what_the_feature_level_adds_keeps_its_bytes_and_shuts_out_older_nodes() {
         ("lapsed", kept::encode(who, &lapsed)),
         ("led-write", encode(&write, WireVersion::V6)),
         ("checked-fence", encode(&page, WireVersion::V6)),
+        ("unagreed", kept::encode(who, &unagreed)),
     ];
     let golden = crate::golden::file("level", &samples);
     assert_eq!(golden, samples.map(|(word, bytes)| (word.to_owned(), bytes)));
@@ -211,4 +214,5 @@ fn what_the_feature_level_adds_keeps_its_bytes_and_shuts_out_older_nodes() {
     assert_eq!(kept::decode(golden[7].1.clone()), Ok((who, lapsed)));
     assert_eq!(decode(golden[8].1.clone(), &WireLimits::default()), Ok(write));
     assert_eq!(decode(golden[9].1.clone(), &WireLimits::default()), Ok(page));
+    assert_eq!(kept::decode(golden[10].1.clone()), Ok((who, unagreed)));
 }

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::actor::Wall;
 use crate::app::encode;
-use crate::id::{Epoch, NodeId, PartitionId, Seat};
+use crate::id::{Epoch, NodeId, PartitionId, Seat, check_name};
 use crate::quorum::REPLICAS_MAX;
 use crate::ring::{Parts, Reason, Ring, RingError, Suspects};
 
@@ -47,6 +47,9 @@ pub struct Lineage {
     pub given_up: Vec<Epoch>,
     /// The members that the collection of tombstones [does not wait for](Ring::is_lapsed).
     pub lapsed: BTreeSet<Seat>,
+    /// The namespaces without a definition that stay unagreed: an operator has said so, or they were so when the upgrade
+    /// was finalized. Any other that an app would found as agreed becomes agreed.
+    pub unagreed: BTreeSet<String>,
 }
 
 impl Lineage {
@@ -62,6 +65,7 @@ impl Lineage {
         let is_member = |seat: &Seat| parts.members.iter().any(|member| member.seat() == *seat);
         next.absent.retain(|seat, _| is_member(seat));
         next.lapsed.retain(is_member);
+        next.unagreed.retain(|name| !parts.agreed.contains(name));
         if before != parts.partitions {
             for epochs in [&mut next.generations, &mut next.given_up] {
                 if !epochs.is_empty() {
@@ -95,6 +99,9 @@ impl Lineage {
         }
         self.given_up.iter().for_each(|it| say(&it.0.to_le_bytes()));
         self.lapsed.iter().for_each(|it| say(&it.0.to_le_bytes()));
+        if !self.unagreed.is_empty() {
+            say(&encode(&self.unagreed));
+        }
     }
 }
 
@@ -126,6 +133,10 @@ impl Ring {
         }
         if lineage.lapsed.iter().any(|seat| self.member(*seat).is_none()) {
             return Err(RingError::Malformed { what: "its lapsed members are not its members" });
+        }
+        let is_wrong = |name: &String| check_name(name).is_err() || self.agreed().contains(name);
+        if lineage.unagreed.iter().any(is_wrong) {
+            return Err(RingError::Malformed { what: "its unagreed namespaces do not fit" });
         }
         if lineage.ancestors.len() > ANCESTORS_MAX {
             return Err(RingError::Malformed { what: "it has too many ancestors" });
@@ -200,6 +211,22 @@ impl Ring {
     /// The next ring, which has this release's feature level.
     pub(crate) fn finalize(&self, now: Wall) -> Self {
         self.succeed(now, Parts { reason: Reason::Reshaped, ..self.to_parts() }).finalized()
+    }
+
+    /// Whether neither this ring nor an operator has chosen the consistency of the namespace `name`.
+    #[must_use]
+    pub fn is_unchosen(&self, name: &str) -> bool {
+        let Lineage { unagreed, dropped, .. } = &self.lineage;
+        let is_defined = self.definitions().is_some_and(|all| all.contains_key(name));
+        let is_listed = self.agreed().contains(name) || unagreed.contains(name);
+        self.is_finalized() && !is_listed && !is_defined && !dropped.contains_key(name)
+    }
+
+    /// This undecided ring, in which those of `names` that are [unchosen](Ring::is_unchosen) stay unagreed.
+    pub(crate) fn leaving_unagreed<'n>(self, names: impl Iterator<Item = &'n String>) -> Self {
+        let mut lineage = self.lineage.clone();
+        lineage.unagreed.extend(names.filter(|name| self.is_unchosen(name)).cloned());
+        self.descended(lineage)
     }
 
     /// The next ring, in which `partitions` begin a generation without the owners that are `absent`.

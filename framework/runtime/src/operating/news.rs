@@ -148,10 +148,13 @@ impl ChangeLogger {
         };
         // A namespace that is new, gone, or changed in other ways has its line in the ring's.
         let is_told = |name: &&String| {
+            if view.ring.as_ref().is_some_and(|ring| ring.is_unchosen(name)) {
+                return false;
+            }
             let ring = view.ring.as_ref().filter(|ring| ring.definitions().is_some());
             ring.is_none_or(|ring| match why.is_empty() {
                 true => ring.reason() == Reason::Consistency,
-                false => self.alike.contains(*name),
+                false => self.alike.contains(*name) || stays_unagreed(ring, name),
             })
         };
         let changed = before.symmetric_difference(agreed).filter(is_told).map(|name| {
@@ -186,6 +189,12 @@ impl ChangeLogger {
         self.seen_down = down;
         lines
     }
+}
+
+/// Whether `name` is the namespace of an app, and will not become agreed by itself.
+fn stays_unagreed(ring: &Ring, name: &str) -> bool {
+    let is_defined = ring.definitions().is_some_and(|all| all.contains_key(name));
+    !is_defined && !ring.agreed().contains(name) && !ring.is_unchosen(name)
 }
 
 #[cfg(test)]

@@ -81,7 +81,9 @@ impl Reconfigurator {
             _ if self.is_sidecar() => Err(OrderRefused::Sidecar),
             true => Err(OrderRefused::Nothing),
             false if ring.is_paused() => Err(OrderRefused::Busy),
-            false => self.check_wire(ring, FEATURE_LEVEL).map(|()| ring.finalize(now.wall).into()),
+            false => self
+                .check_wire(ring, FEATURE_LEVEL)
+                .map(|()| ring.finalize(now.wall).leaving_unagreed(self.of_apps()).into()),
         });
         self.propose_for(now, caller, result, out);
     }
@@ -206,7 +208,7 @@ impl Reconfigurator {
             return Err(OrderRefused::Logged);
         }
         let mut agreed = ring.agreed().clone();
-        if !if is_agreed { agreed.insert(name) } else { agreed.remove(&name) } {
+        if !if is_agreed { agreed.insert(name.clone()) } else { agreed.remove(&name) } {
             return Err(OrderRefused::Nothing);
         }
         if !is_agreed {
@@ -216,7 +218,20 @@ impl Reconfigurator {
         if ring.agreed().is_empty() && !ring.has_shape() {
             self.check_wire(ring, change::WIRE_MIN)?;
         }
-        Ok(ring.agree_on(now.wall, agreed))
+        Ok(ring.agree_on(now.wall, agreed).leaving_unagreed([&name].into_iter()))
+    }
+
+    /// The namespaces without a definition that this node's apps would found as agreed.
+    fn of_apps(&self) -> impl Iterator<Item = &String> {
+        let is_own = |name: &&String| !self.definitions.contains_key(*name);
+        self.agreed.iter().filter(is_own).filter(|name| check_name(name).is_ok())
+    }
+
+    /// The agreed namespaces of the next ring, if this member has an app that the cluster was not founded with.
+    pub(super) fn with_new_apps(&self, ring: &Ring) -> Option<BTreeSet<String>> {
+        let mut new = self.of_apps().filter(|name| ring.is_unchosen(name)).peekable();
+        let is_due = new.peek().is_some() && ring.member(self.seat).is_some();
+        is_due.then(|| new.chain(ring.agreed()).cloned().collect())
     }
 
     fn leave(&mut self, now: Now, out: &mut Outbox<Out>) -> Result<Epoch, OrderRefused> {

@@ -44,6 +44,8 @@ enum What {
     Suspect,
     /// These members lapse.
     Lapse(Vec<Seat>),
+    /// These are the agreed namespaces, with those of apps that are new.
+    Agree(BTreeSet<String>),
     /// These are the voters.
     Elect(Vec<Seat>),
     /// A recovery without these voters.
@@ -210,6 +212,9 @@ impl Reconfigurator {
         if let Some(away) = self.lapsing(ring) {
             return Some((What::Lapse(away), LAPSE_DELAY));
         }
+        if let Some(agreed) = self.with_new_apps(ring) {
+            return Some((What::Agree(agreed), Duration::ZERO));
+        }
         if let Some((seats, false)) = deposed {
             return next(Next::Depose(seats), settle_delay);
         }
@@ -303,7 +308,12 @@ impl Reconfigurator {
                 voters.filter(|it| !lost.contains(&it.name) && before(&it.name)).count()
             }
             (
-                What::Next(_) | What::Renew | What::Suspect | What::Lapse(_) | What::Elect(_),
+                What::Next(_)
+                | What::Renew
+                | What::Suspect
+                | What::Lapse(_)
+                | What::Agree(_)
+                | What::Elect(_),
                 Some(ring),
             ) => {
                 let is_voter = ring.voters().contains(&self.seat);
@@ -333,6 +343,9 @@ impl Reconfigurator {
                 Ok(self.ring().expect("they are of a ring").suspect(now.wall, &self.suspects))
             }
             What::Lapse(away) => Ok(self.ring().expect("they are members").lapse(now.wall, away)),
+            What::Agree(agreed) => {
+                Ok(self.ring().expect("it lacks one").agree_on(now.wall, agreed.clone()))
+            }
             What::Elect(voters) => {
                 Ok(self.ring().expect("they are members").elect(now.wall, voters.clone()))
             }

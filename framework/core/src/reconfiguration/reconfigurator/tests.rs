@@ -12,6 +12,7 @@ use crate::reconfiguration::policy::{ChangeMode, Order};
 use crate::ring::Reason;
 use crate::wiring::{Control, ControlIn, ControlOut};
 
+mod apps;
 mod changes;
 mod founding;
 mod orders;
@@ -47,6 +48,8 @@ struct Nodes {
     /// Whether a node keeps its identity and votes across restarts.
     has_disks: bool,
     definitions: crate::ring::Definitions,
+    /// What the apps of a node that starts would found as agreed.
+    agreed: BTreeSet<String>,
     declared_counts: BTreeSet<u8>,
     kept: BTreeMap<Seat, paxos::State>,
     /// A node that receives no rings.
@@ -91,6 +94,7 @@ impl Nodes {
             expect,
             partitions: 8,
             definitions: Default::default(),
+            agreed: BTreeSet::new(),
             declared_counts: BTreeSet::new(),
             wire: 2,
             impossible: None,
@@ -160,7 +164,7 @@ impl Nodes {
             wire: self.wire,
             shards: 1,
             kept: kept.unwrap_or_default(),
-            agreed: Default::default(),
+            agreed: self.agreed.clone(),
         });
         self.forget_links(here);
         let node = Node { control, id, ring: None, rings: Vec::new(), is_down: false };

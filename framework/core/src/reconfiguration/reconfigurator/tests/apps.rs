@@ -1,0 +1,79 @@
+//! The consistency of an app that a later release adds.
+
+use super::*;
+use crate::ring::{Definition, FEATURE_LEVEL};
+
+const NAMES: [&str; 3] = ["a", "b", "c"];
+
+/// Three nodes that were founded with the app `old`, and speak `wire`.
+fn founded(wire: u32) -> Nodes {
+    let mut nodes = Nodes { wire, has_disks: true, ..Nodes::new(3) };
+    nodes.agreed.insert("old".to_owned());
+    NAMES.iter().for_each(|name| nodes.start(name));
+    nodes.pass(Duration::from_secs(1));
+    nodes
+}
+
+fn restart(nodes: &mut Nodes, names: &[&str]) {
+    for name in names {
+        nodes.stop(name);
+        nodes.start(name);
+        nodes.pass(Duration::from_secs(20));
+    }
+}
+
+fn agreed(nodes: &Nodes) -> Vec<&str> {
+    nodes.ring("b").agreed().iter().map(String::as_str).collect()
+}
+
+fn set(nodes: &mut Nodes, namespace: &str, is_agreed: bool) {
+    let caller = nodes.order("a", Order::SetAgreed { namespace: namespace.to_owned(), is_agreed });
+    nodes.pass(Duration::from_secs(20));
+    assert!(nodes.answers[&caller].is_ok(), "{:?}", nodes.answers[&caller]);
+}
+
+#[test]
+fn an_app_becomes_agreed_when_the_first_member_runs_it() {
+    for first in NAMES {
+        let mut nodes = founded(FEATURE_LEVEL);
+        nodes.agreed.insert("new".to_owned());
+        restart(&mut nodes, &[first]);
+        assert_eq!(agreed(&nodes), ["new", "old"]);
+    }
+}
+
+#[test]
+fn an_app_that_an_operator_has_made_quorum_stays_so_until_the_next_order() {
+    let mut nodes = founded(FEATURE_LEVEL);
+    set(&mut nodes, "old", false);
+    restart(&mut nodes, &NAMES);
+    assert!(agreed(&nodes).is_empty());
+    set(&mut nodes, "old", true);
+    assert_eq!(agreed(&nodes), ["old"]);
+    assert!(nodes.ring("b").lineage().unagreed.is_empty());
+}
+
+#[test]
+fn an_upgrade_changes_the_consistency_of_no_app_that_is_there() {
+    let mut nodes = founded(FEATURE_LEVEL - 1);
+    set(&mut nodes, "old", false);
+    nodes.wire = FEATURE_LEVEL;
+    restart(&mut nodes, &NAMES);
+    nodes.tell(seat("a"), ControlIn::Finalize { caller: CallerId(0) });
+    nodes.pass(Duration::from_secs(20));
+    assert!(nodes.ring("b").is_finalized() && agreed(&nodes).is_empty());
+    nodes.agreed.insert("new".to_owned());
+    restart(&mut nodes, &["c"]);
+    assert_eq!(agreed(&nodes), ["new"]);
+}
+
+#[test]
+fn a_namespace_that_only_the_configuration_of_a_later_node_has_is_not_created() {
+    let mut nodes = founded(FEATURE_LEVEL);
+    nodes.agreed.insert("carts".to_owned());
+    let (app, settings, logged_since) = (crate::id::AppId(1), Default::default(), Epoch::NONE);
+    let definition = Definition { app, n: 3, r: None, w: None, settings, logged_since };
+    nodes.definitions.insert("carts".to_owned(), definition);
+    restart(&mut nodes, &NAMES);
+    assert_eq!(agreed(&nodes), ["old"]);
+}
