@@ -62,7 +62,9 @@ pub enum Failure {
         partition: u16,
     },
     /// The node that was asked has no such app. Nothing happened.
-    #[error("no app with id {app:08x} runs here")]
+    #[error(
+        "an owner of the key does not run the app (id {app:08x}); the log names the app and the node"
+    )]
     UnknownApp {
         /// The app's id.
         app: u32,

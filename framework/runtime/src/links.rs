@@ -12,6 +12,7 @@
 //! response (`who.rs`).
 
 mod accept;
+pub(crate) mod apps;
 mod ask;
 mod carrier;
 mod dial;
@@ -242,6 +243,9 @@ impl Links {
         self.close_foreign();
         self.0.changes.send_replace(());
         tracing::info!(peer = %peer.name, id = %peer.node, ?lane, %wire, "linked");
+        if lane == Lane::Foreground {
+            apps::log_differences(&self.identity(), peer);
+        }
         number
     }
 

@@ -1,6 +1,5 @@
 //! Builds a node's actors and its handshake identity from its configuration.
 
-use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
 use peer_ring_core::actor::Wall;
@@ -15,17 +14,23 @@ use peer_ring_core::wiring::{ControlSettings, Shard, ShardSettings};
 use peer_ring_proto::hello::{self, Protocols};
 
 use crate::config::Config;
+use crate::links;
 
 impl Config {
     /// How a node with this configuration introduces itself to peers.
-    pub(crate) fn introduction(&self, who: Identity, incarnation: Wall) -> hello::PeerIdentity {
+    pub(crate) fn introduction(
+        &self,
+        who: Identity,
+        incarnation: Wall,
+        apps: &Apps,
+    ) -> hello::PeerIdentity {
         hello::PeerIdentity {
             cluster: self.cluster.clone(),
             name: self.name.clone(),
             node: who.id,
             incarnation: incarnation.0,
             protocols: Protocols::up_to(self.links.wire_max),
-            capabilities: BTreeSet::new(),
+            capabilities: links::apps::capabilities(apps),
             ring_epoch: Epoch::default(),
             ring_fingerprint: 0,
             cluster_id: ClusterId::default(),

@@ -192,7 +192,7 @@ impl NodeParts {
         let first = arbiters.first().expect("the configuration was checked");
         let (control_place, control) = start_late::<ControlHost>(&first.handle());
         let known = Arc::new(OnceLock::from(control.clone()));
-        let introduction = config.introduction(who, wall());
+        let introduction = config.introduction(who, wall(), &apps);
         let (carrier, place) = (Box::new(carrier), Arc::clone(&known));
         let links =
             Links::over(carrier, config, introduction, shards.clone(), place, stopper.clone());

@@ -71,7 +71,7 @@ impl TestNode {
         let clocks = SharedBounds::default();
         let shard =
             ActorHost::new(shard, port, clock.within(&clocks), stopper.clone(), MAILBOX).start();
-        let introduction = config.introduction(who, clock.now().wall);
+        let introduction = config.introduction(who, clock.now().wall, &apps);
         let (shards, carrier) = (vec![shard.clone()], Box::new(carrier));
         let links = Links::over(
             carrier,
