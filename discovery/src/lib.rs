@@ -90,6 +90,10 @@ pub trait Source: Send + 'static {
     /// configuration.
     fn run(self: Box<Self>, facts: Facts) -> BoxFuture<'static, Result<(), SourceError>>;
 
+    /// Tells the source that the node does not know how many nodes found a cluster. A source with seeds then reports
+    /// [`Fact::Settled`] only when most of them are up, since the node founds no cluster before.
+    fn await_seeds(&mut self) {}
+
     /// Whether it reports [`Fact::Lost`] only for a node that was deleted, and never for one that is merely unreachable. A
     /// member without a data directory is then evicted as soon as it is both lost and down.
     fn knows_of_deletions(&self) -> bool {
@@ -106,6 +110,10 @@ pub trait Source: Send + 'static {
 impl Source for Box<dyn Source> {
     fn run(self: Box<Self>, facts: Facts) -> BoxFuture<'static, Result<(), SourceError>> {
         (*self).run(facts)
+    }
+
+    fn await_seeds(&mut self) {
+        (**self).await_seeds();
     }
 
     fn knows_of_deletions(&self) -> bool {

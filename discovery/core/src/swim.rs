@@ -63,6 +63,7 @@ mod message;
 mod renewal;
 mod replay;
 mod roster;
+mod seeds;
 mod settings;
 mod timers;
 

@@ -37,6 +37,7 @@ pub struct Swim {
     /// The file from which the keys in the settings were loaded, if any.
     keys_file: Option<KeysFile>,
     dropped: watch::Sender<Dropped>,
+    awaits_seeds: bool,
 }
 
 impl Swim {
@@ -51,7 +52,13 @@ impl Swim {
         if let Some(keys) = keys {
             settings.keys = keys.into_list();
         }
-        Ok(Self { settings, own, keys_file, dropped: watch::Sender::default() })
+        Ok(Self {
+            settings,
+            own,
+            keys_file,
+            dropped: watch::Sender::default(),
+            awaits_seeds: false,
+        })
     }
 
     /// The numbers of datagrams dropped so far, by reason.
@@ -65,10 +72,14 @@ impl Source for Swim {
     fn run(self: Box<Self>, facts: Facts) -> BoxFuture<'static, Result<(), SourceError>> {
         run(*self, facts).boxed()
     }
+
+    fn await_seeds(&mut self) {
+        self.awaits_seeds = true;
+    }
 }
 
 async fn run(swim: Swim, facts: Facts) -> Result<(), SourceError> {
-    let Swim { settings, own, keys_file, dropped } = swim;
+    let Swim { settings, own, keys_file, dropped, awaits_seeds } = swim;
     let listen = settings.listen;
     let cannot = |reason| SourceError { source_name: "swim", reason };
     let cannot_bind =
@@ -85,7 +96,10 @@ async fn run(swim: Swim, facts: Facts) -> Result<(), SourceError> {
     let start = clock.now().wall.0;
     let seed = rand::rng().random();
     let agent = Agent::new(settings, own, gossip, start, seed);
-    let agent = agent.map_err(|bad| cannot(bad.to_string()))?;
+    let mut agent = agent.map_err(|bad| cannot(bad.to_string()))?;
+    if awaits_seeds {
+        agent.await_seeds();
+    }
     tracing::info!(%gossip, "gossips");
     let performer = SwimDriver {
         agent,
@@ -228,12 +242,19 @@ impl SwimDriver {
     /// Records this node's current address, and returns the seeds' addresses.
     fn resolved(&mut self, resolved: ResolvedAddresses) -> In {
         let own = resolved.own(Some(self.agent.identity().gossip()));
-        let ResolvedAddresses { seeds, failures, .. } = resolved;
+        let ResolvedAddresses { seeds, unresolved, failures, .. } = resolved;
+        self.agent.note_unresolved(unresolved);
         if self.agent.is_alone() && self.places.has_seeds() && self.lonely.is_due() {
             tracing::warn!(
                 ?seeds,
                 ?failures,
                 "swim is alone: no seed has answered yet; nodes with another key do not answer"
+            );
+        } else if self.agent.awaits_seeds() && self.lonely.is_due() {
+            tracing::warn!(
+                ?seeds,
+                ?failures,
+                "most seeds are not up, so this node founds no cluster; bootstrap_expect overrides that"
             );
         }
         match own {

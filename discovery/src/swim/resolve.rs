@@ -28,6 +28,8 @@ pub(super) struct ResolvedAddresses {
     /// This node's addresses. Its name may have several.
     own: Vec<SocketAddr>,
     pub(super) seeds: Vec<SocketAddr>,
+    /// How many seeds have no address.
+    pub(super) unresolved: usize,
     /// The names that could not be resolved, and why.
     pub(super) failures: Vec<String>,
 }
@@ -64,6 +66,7 @@ impl HostNames {
     pub(super) async fn resolve(self) -> ResolvedAddresses {
         let own = addresses(&self.own, self.bound).await;
         let seeds = join_all(self.seeds.iter().map(|seed| addresses(seed, self.bound))).await;
+        let unresolved = seeds.iter().filter(|it| it.is_err()).count();
         let mut failures = Vec::new();
         let mut found = |result: Result<Vec<SocketAddr>, String>| {
             result.unwrap_or_else(|failure| {
@@ -75,7 +78,7 @@ impl HostNames {
         let mut seeds: Vec<_> = seeds.into_iter().flat_map(&mut found).collect();
         seeds.sort_unstable();
         seeds.dedup();
-        ResolvedAddresses { own, seeds, failures }
+        ResolvedAddresses { own, seeds, unresolved, failures }
     }
 }
 
@@ -103,6 +106,7 @@ mod tests {
         let resolved = |own: &[SocketAddr]| ResolvedAddresses {
             own: own.to_vec(),
             seeds: Vec::new(),
+            unresolved: 0,
             failures: Vec::new(),
         };
         assert_eq!(resolved(&[one, other]).own(None), Some(one));

@@ -111,7 +111,7 @@ pub struct Config {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChangeSettings {
     /// The number of nodes without a ring that must see each other to found a cluster. Defaults to
-    /// the number of configured members.
+    /// the number of configured members. Without those, a node with seeds of `swim` waits for a majority of its seeds.
     pub bootstrap_expect: Option<usize>,
     /// Whether nodes join and leave without an operator's order.
     pub mode: ChangeMode,

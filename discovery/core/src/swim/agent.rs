@@ -24,6 +24,7 @@ use super::message::{In, Out};
 use super::renewal::Renewal;
 use super::replay::ReplayGuard;
 use super::roster::Roster;
+use super::seeds::AwaitedSeeds;
 use super::settings::Settings;
 use super::timers::Timers;
 use crate::BadSetting;
@@ -50,6 +51,8 @@ pub struct Agent {
     sized_for: usize,
     dropped: Dropped,
     phase: AgentPhase,
+    /// Set while the agent does not settle for want of seeds.
+    awaited: Option<AwaitedSeeds>,
 }
 
 /// An agent waits for its first wake, takes part, and leaves.
@@ -96,7 +99,24 @@ impl Agent {
             sized_for: 1,
             dropped: Dropped::default(),
             phase: AgentPhase::New,
+            awaited: None,
         })
+    }
+
+    /// Makes the agent settle only when a majority of its seeds is up, if it has any. Its node founds no cluster before.
+    pub fn await_seeds(&mut self) {
+        self.awaited = (!self.settings.seeds.is_empty()).then(AwaitedSeeds::default);
+    }
+
+    /// Whether it still [awaits seeds](Agent::await_seeds).
+    #[must_use]
+    pub fn awaits_seeds(&self) -> bool {
+        self.awaited.is_some()
+    }
+
+    /// Notes how many seeds have names without an address, for the next [`In::Seeds`].
+    pub fn note_unresolved(&mut self, seeds: usize) {
+        self.awaited.iter_mut().for_each(|it| it.unresolved = seeds);
     }
 
     /// The numbers of dropped datagrams, by reason.
@@ -161,6 +181,10 @@ impl Agent {
 
     /// Handles a seed's response: its identity, and the start that it knows for this node.
     fn seed_is(&mut self, start: u64, seed: GossipIdentity) -> Result<(), DropReason> {
+        // Amid a quarrel, other nodes are asked too.
+        if let Some(awaited) = self.awaited.as_mut().filter(|_| !self.renewal.is_quarrel()) {
+            awaited.answered.insert(seed.seat());
+        }
         let own = self.foca.identity();
         if seed.seat() == own.seat() {
             return Err(DropReason::Refused);
@@ -173,6 +197,7 @@ impl Agent {
     }
 
     fn ask(&mut self, now: Now, seeds: &[SocketAddr], out: &mut Outbox<Out>) {
+        self.awaited.iter_mut().for_each(|it| it.addresses = Some(seeds.to_vec()));
         let own = self.foca.identity().gossip();
         let is_member = |at: &SocketAddr| self.members().any(|member| member.gossip() == *at);
         let strangers: Vec<_> =
@@ -266,11 +291,17 @@ impl Agent {
 
     fn find_way_in(&mut self, now: Now, out: &mut Outbox<Out>) {
         let known = self.foca.num_members();
+        let up = || self.foca.iter_members().map(Member::id).chain([self.foca.identity()]);
+        self.awaited.take_if(|seeds| seeds.are_among(up()));
+        let is_waiting = self.awaited.is_some();
         let AgentPhase::In(join) = &mut self.phase else { return };
-        if join.asks(now.tick, known == 0, self.rng.random_range(0.5..1.0)) {
+        if join.asks(now.tick, known == 0 || is_waiting, self.rng.random_range(0.5..1.0)) {
             out.push(Out::Resolve);
         }
         let catches_up = join.catches_up(now.tick, known);
+        if is_waiting {
+            join.put_off(now.tick);
+        }
         if join.settles(now.tick) {
             out.push(Out::Fact(Fact::Settled));
         }

@@ -102,6 +102,11 @@ impl Join {
         goes_on
     }
 
+    /// Does not settle before the next round.
+    pub(super) fn put_off(&mut self, now: Instant) {
+        self.settle_at = self.settle_at.max(now + self.round_interval);
+    }
+
     /// Whether to report now that the source has settled. True only once.
     pub(super) fn settles(&mut self, now: Instant) -> bool {
         let settles = !self.is_settled && self.catch_up.is_none() && self.settle_at <= now;

@@ -36,6 +36,43 @@ fn who_stays_alone_settles_in_time() {
 }
 
 #[test]
+fn who_awaits_its_seeds_settles_only_when_most_of_them_are_up() {
+    let mut world = World::new(1);
+    let settled = |world: &World| {
+        Vec::from_iter((0..4).filter(|it| world.facts(*it).any(|fact| *fact == Fact::Settled)))
+    };
+    for (node, expected) in [(2, &[][..]), (3, &[]), (0, &[]), (1, &[0, 1, 2, 3])] {
+        world.start(node);
+        world.nodes.get_mut(&node).unwrap().await_seeds();
+        world.run_for(SECOND * 60);
+        assert_eq!(settled(&world), expected);
+    }
+}
+
+#[test]
+fn who_has_no_seeds_awaits_none() {
+    let mut world = World::new(1);
+    world.settings.seeds.clear();
+    world.start(0);
+    world.nodes.get_mut(&0).unwrap().await_seeds();
+    world.run_for(SECOND * 60);
+    assert_eq!(world.facts(0).collect::<Vec<_>>(), [&Fact::Settled]);
+}
+
+#[test]
+fn a_seed_without_an_address_counts_as_one_that_is_down() {
+    let mut world = World::new(1);
+    for node in [0, 1] {
+        world.start(node);
+        let agent = world.nodes.get_mut(&node).unwrap();
+        agent.await_seeds();
+        agent.note_unresolved(1 + node);
+    }
+    world.run_for(SECOND * 60);
+    assert_eq!([0, 1].map(|node| world.nodes[&node].awaits_seeds()), [false, true]);
+}
+
+#[test]
 fn seeds_are_asked_for_as_long_as_it_takes() {
     let mut world = World::new(1);
     world.start(2);

@@ -241,11 +241,14 @@ impl<A: App + Sync> Builder<A> {
             config.name = config.sidecar_name();
         }
         let (listener, listens_at) = open(&config, self.transport.as_ref(), self.routes.is_some())?;
-        let source = self.source.unwrap_or_else(|| {
+        let mut source = self.source.unwrap_or_else(|| {
             let alone = || vec![config.own_sighting(listens_at)];
             let members = Some(config.members.clone()).filter(|members| !members.is_empty());
             Box::new(Static::new(members.unwrap_or_else(alone)))
         });
+        if config.changes.bootstrap_expect.is_none() && config.members.len() < 2 {
+            source.await_seeds();
+        }
         let memory = PersistentState::recall(&config, self.when_full)?;
         let (settings, apps, carrier) = (config.clone(), self.apps, Grpc(self.transport));
         let upkeep = Upkeep {
