@@ -89,7 +89,7 @@ pub trait Subject: Sync + Sized {
     /// The apps as nodes run them.
     fn apps(&self, settings: &Self::Settings) -> Apps;
 
-    /// The apps of the previous release, if they differ. Nodes with an older wire version run them.
+    /// The apps of the previous release, if they differ. Each start of a node draws which it runs.
     fn former_apps(&self, _: &Self::Settings) -> Option<Apps> {
         None
     }

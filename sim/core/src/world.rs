@@ -316,18 +316,24 @@ impl World {
         self.replica_counts = counts;
     }
 
-    /// Gives nodes that speak an older version of the wire these apps from their next start on.
+    /// Sets the previous release of the apps. From now on, each start of a node draws which release it runs.
     pub fn set_former_apps(&mut self, apps: Option<Apps>) {
         self.former_apps = apps;
     }
 
-    /// Whether a node runs the previous release.
+    /// Whether a node runs the previous release of the apps.
+    #[must_use]
+    pub fn has_former_apps(&self, node: NodeIndex) -> bool {
+        self.nodes[node.at()].has_former_apps
+    }
+
+    /// Whether a node speaks only older versions of the wire.
     #[must_use]
     pub fn is_former(&self, node: NodeIndex) -> bool {
         self.nodes[node.at()].is_former()
     }
 
-    /// Whether any node has run the previous release from `since` on.
+    /// Whether any node has spoken only older versions of the wire from `since` on.
     #[must_use]
     pub fn were_former(&self, since: Time) -> bool {
         self.nodes.iter().any(|it| it.is_former() || it.former_until.is_some_and(|at| at >= since))
@@ -344,9 +350,18 @@ impl World {
         if self.nodes[node.at()].life.is_some() {
             return;
         }
-        self.count([0, node.0.into(), 0], &[], format_args!("{node} starts"));
+        if self.former_apps.is_some() {
+            self.nodes[node.at()].draw_release();
+        }
+        let is_former = self.has_former_apps(node);
+        let release = if is_former { " with the previous release of the app" } else { "" };
+        self.count(
+            [0, node.0.into(), is_former.into()],
+            &[],
+            format_args!("{node} starts{release}"),
+        );
         self.tell_recorder(|recorder, now| recorder.end(now, SpanKind::Down(node)));
-        let former = self.former_apps.as_ref().filter(|_| self.nodes[node.at()].is_former());
+        let former = self.former_apps.as_ref().filter(|_| is_former);
         let apps = former.unwrap_or(&self.apps);
         let definitions = self.reshaping.founding.clone();
         self.nodes[node.at()].start(&self.cluster, apps, definitions);

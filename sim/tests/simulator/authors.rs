@@ -216,3 +216,41 @@ fn an_upgrade_that_keeps_its_records_differently_is_found() {
     let found = upgraded::<Changed>().find();
     assert!(found.is_some(), "each version writes prices in its own way");
 }
+
+/// A counter whose release `STEP` adds that much.
+#[derive(Clone)]
+struct Stepping<const STEP: u64>;
+
+impl<const STEP: u64> App for Stepping<STEP> {
+    const NAME: &'static str = "stepping";
+    type Command = u64;
+    type Reply = u64;
+
+    fn key(counter: &u64) -> Key {
+        Key::new(&counter.to_le_bytes())
+    }
+
+    fn plan(&self, _: &u64) -> Plan {
+        Plan::change(3)
+    }
+
+    fn handle(&mut self, records: &mut Records<'_>, counter: u64) -> u64 {
+        let total = records.get_as::<u64>(counter.to_string()).unwrap_or(0) + STEP;
+        records.put_as(counter.to_string(), &total);
+        total
+    }
+}
+
+#[test]
+fn an_app_with_changes_is_upgraded_and_both_releases_run() {
+    fn all_are_even(seen: &Seen<Stepping<2>>) -> Result<(), String> {
+        let odd = seen.done().find(|(_, total)| *total % 2 == 1);
+        odd.map_or(Ok(()), |(_, total)| Err(format!("{total} is odd")))
+    }
+    let campaign = || {
+        let simulation = Simulation::new(1).app(Stepping::<2>).seeds(30);
+        simulation.workload(|draw| draw.below(3)).check(all_are_even)
+    };
+    campaign().former(Stepping::<4>, |it| *it).run();
+    assert!(campaign().former(Stepping::<1>, |it| *it).find().is_some());
+}

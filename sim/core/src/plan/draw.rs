@@ -28,9 +28,7 @@ const CALLS_AFTER_HEAL: u64 = 4;
 pub(super) fn plan<S: Subject>(subject: &S, seed: u64, swarm: &Swarm) -> Plan<S> {
     let (sizes, settings) = subject.draw(&mut Stream::new(seed, "settings", &[]));
     let apps = subject.apps(&settings);
-    // A cluster that a former release has founded has no agreed namespace.
-    let mut agreed = apps.agreed_namespaces();
-    agreed.retain(|_| subject.former_apps(&settings).is_none());
+    let agreed = subject.former_apps(&settings).as_ref().unwrap_or(&apps).agreed_namespaces();
     // Earlier releases have no exchange and no changes.
     let needs_newest =
         apps.need_exchange() || !agreed.is_empty() || subject.needs_newest_wire(&settings);

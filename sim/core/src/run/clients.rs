@@ -443,7 +443,7 @@ fn asking<'a, R>(
     world: &'a World,
 ) -> Asking<'a, R> {
     let ring = world.view(node).and_then(|view| view.ring.as_deref());
-    let (wall, is_former) = (world.clock(node).wall, world.is_former(node));
+    let (wall, is_former) = (world.clock(node).wall, world.has_former_apps(node));
     Asking { id, wall, timeout, told, is_former, ring }
 }
 

@@ -145,8 +145,8 @@ impl<A: App> Campaign<UserApp<A>> {
         self
     }
 
-    /// Sets the previous version of the app. In some runs, some nodes still run it while others are
-    /// upgraded or rolled back. `command` converts this version's commands to the previous
+    /// Sets the previous version of the app. Some nodes still run it, and each restart may upgrade a node or
+    /// roll it back. `command` converts this version's commands to the previous
     /// version's.
     #[must_use]
     pub fn former<B: App + Sync>(

@@ -87,6 +87,9 @@ pub struct Node {
     pub life: Option<Life>,
     ids: Stream,
     threads: Stream,
+    releases: Stream,
+    /// Whether it runs the previous release of the apps, or did when it was last up.
+    pub has_former_apps: bool,
 }
 
 /// A node that is up.
@@ -160,12 +163,21 @@ impl Node {
             life: None,
             ids: Stream::new(seed, "identity", &[index.0.into()]),
             threads: Stream::new(seed, "threads", &[index.0.into()]),
+            releases: Stream::new(seed, "releases", &[index.0.into()]),
+            has_former_apps: false,
         }
     }
 
     /// Whether it does not speak the newest version of the wire, and so is of an older release.
     pub fn is_former(&self) -> bool {
         self.wire.max < Protocols::OURS.max
+    }
+
+    /// Chooses the release of the apps for its next start. Most nodes begin with the previous one, and most restarts
+    /// upgrade them. A node with an older wire never has the newer apps.
+    pub(super) fn draw_release(&mut self) {
+        let is_usual = self.releases.below(3) > 0;
+        self.has_former_apps = self.is_former() || is_usual == (self.starts == 0);
     }
 
     /// The identity of its voting state, now or after its next start.
