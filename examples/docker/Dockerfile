@@ -2,10 +2,10 @@
 #
 #   docker build -t peer-ring -f examples/docker/Dockerfile .
 #
-# FEATURES adds what is not in by default, such as etcd.
+# FEATURES names what the image has beyond a default build.
 
 FROM rust:1.95-slim-bookworm AS build
-ARG FEATURES=""
+ARG FEATURES="etcd,otlp"
 RUN apt-get update \
     && apt-get install -y --no-install-recommends gcc libc6-dev protobuf-compiler libprotobuf-dev \
     && rm -rf /var/lib/apt/lists/*
