@@ -6,6 +6,7 @@ use bytes::Bytes;
 use peer_ring_core::actor::Wall;
 use peer_ring_core::app::Records;
 use peer_ring_core::record::Freshness;
+pub use peer_ring_fronts::Sizes;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use xxhash_rust::xxh3::xxh3_64;
@@ -19,22 +20,6 @@ use crate::namespace::Namespace;
 
 /// The maximum number of keys that one change writes.
 const WRITTEN_KEYS_MAX: usize = 10_000;
-
-/// The size limits of the front that a change came through.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Sizes {
-    /// The maximum key size.
-    pub key_bytes_max: u32,
-    /// The maximum value size. All keys and values that a change writes may together be as large as
-    /// one key and one value.
-    pub value_bytes_max: u32,
-}
-
-impl Default for Sizes {
-    fn default() -> Self {
-        Self { key_bytes_max: 1 << 20, value_bytes_max: 32 << 20 }
-    }
-}
 
 /// A write would exceed a limit, and was not made.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error, Serialize, Deserialize)]

@@ -9,16 +9,11 @@
 pub mod app;
 pub mod causal;
 pub mod change;
-#[cfg_attr(not(feature = "server"), allow(dead_code, reason = "only the fronts count commands"))]
-mod class;
 pub mod collection;
 pub mod cursor;
-pub mod glob;
 pub mod history;
 mod keyspace;
 pub mod level;
-#[cfg_attr(not(feature = "server"), allow(dead_code, reason = "only the fronts check limits"))]
-mod limits;
 pub mod listing;
 #[cfg_attr(not(feature = "server"), allow(dead_code, reason = "only the fronts take keys apart"))]
 pub mod long_key;
@@ -50,11 +45,11 @@ pub mod fronts;
 #[cfg(feature = "server")]
 mod http;
 #[cfg(feature = "server")]
-pub mod time;
-#[cfg(feature = "server")]
 mod waiters;
 
 pub use app::{Action, Command, Expiry, Found, Kv, Quorum, Reply, split_record_key};
 pub use namespace::{Consistency, Namespace, Namespaces};
+#[doc(inline)]
+pub use peer_ring_fronts::{glob, time};
 pub use rejection::{Rejection, Unserved};
 pub use ttl::Ttl;

@@ -16,13 +16,13 @@ mod run;
 pub(crate) mod script;
 pub(crate) mod times;
 mod together;
-mod value;
 mod watch;
 
 pub(crate) use collections::Words;
 pub(crate) use error::CommandError;
 pub use op::Program;
 pub(crate) use op::{Call, ExpireIf, KeyOp, Op, SetOp, TRANSACTION, position};
+#[doc(inline)]
+pub use peer_ring_fronts::{Shape, Value};
 pub(crate) use query::Query;
-pub use value::{Shape, Value};
 pub(crate) use watch::{Watched, WatchedState};

@@ -2,11 +2,11 @@
 //!
 //! ```text
 //!   socket ──bytes──▶ RequestParser ──requests──▶ Session ──commands──▶ peer_ring::Client ──▶ shards
-//!     ▲              (request.rs)                (session.rs)          (connection.rs)          │
+//!     ▲                                          (session.rs)          (connection.rs)          │
 //!     └───bytes────── Writer ◀──────replies─────── Session ◀──────────────answers───────────────┘
 //! ```
 //!
-//! Each connection is one task on one of the node's threads (`connection.rs`). In each turn, the
+//! Each connection is one task on one of the node's threads (see [`peer_ring_fronts`]). In each turn, the
 //! task reads the available bytes, starts every request in them, submits the commands as a batch,
 //! and writes all ready replies with one call. `parse.rs` interprets requests. Requests that need
 //! several commands are in `gather.rs` (many keys), `chain.rs` (a read, then a write), `exec.rs` (a
@@ -31,11 +31,8 @@ pub mod lone;
 mod node;
 mod parse;
 mod refusal;
-pub mod reply;
 mod reply_format;
-pub mod request;
 mod scripts;
-mod stranger;
 mod sweep;
 mod tag;
 mod terms;
@@ -48,27 +45,11 @@ mod acl;
 #[cfg(feature = "server")]
 mod attempts;
 #[cfg(feature = "server")]
-mod catalogue;
-#[cfg(feature = "server")]
-mod client;
-#[cfg(feature = "server")]
-mod clients;
-#[cfg(feature = "server")]
 mod connection;
-#[cfg(feature = "server")]
-mod errors;
-#[cfg(feature = "server")]
-mod events;
 #[cfg(feature = "server")]
 mod front;
 #[cfg(feature = "server")]
-mod hello;
-#[cfg(feature = "server")]
-mod help;
-#[cfg(feature = "server")]
 mod info;
-#[cfg(feature = "server")]
-mod kill;
 #[cfg(feature = "server")]
 mod levels;
 #[cfg(feature = "server")]
@@ -81,16 +62,13 @@ mod process;
 mod session;
 #[cfg(feature = "server")]
 mod settings;
-#[cfg(feature = "server")]
-mod tracking;
 
 #[cfg(feature = "server")]
-pub use events::KeyspaceEvents;
+pub(crate) use connection::acceptor;
 #[cfg(feature = "server")]
-pub(crate) use front::{FULL, Front, metrics};
+pub(crate) use front::{StoreFront, commands};
+#[doc(inline)]
+pub use peer_ring_fronts::resp::{reply, request};
 #[cfg(feature = "server")]
-use front::{MODULES_AT, UNKNOWN_AT};
-#[cfg(feature = "server")]
-pub use session::Replies;
-#[cfg(feature = "server")]
-pub use tracking::{Tracking, TrackingMode};
+#[doc(inline)]
+pub use peer_ring_fronts::{KeyspaceEvents, Replies, Tracking, TrackingMode};

@@ -10,6 +10,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodFilter, get, on};
 use axum::{Json, Router};
 use peer_ring::Failure;
+use peer_ring_fronts::HttpError;
 use serde_json::{Value, json};
 
 use crate::decision::Ticket;
@@ -33,26 +34,18 @@ pub fn router(limiter: Limiter) -> Router {
 
 type Settings = Vec<(String, String)>;
 
-enum Problem {
-    Bad(String),
-    NoDomain(String),
-    NoSlot,
-    /// A peek has failed with this code.
-    Unanswered(&'static str),
-    Failed(Failure),
-}
-
 async fn of_key(
     State(limiter): State<Limiter>,
     method: Method,
     key: Result<Path<String>, PathRejection>,
     query: Result<Query<Settings>, QueryRejection>,
-) -> Result<Response, Problem> {
-    let (Path(key), Query(mut query)) = (key.map_err(Problem::bad)?, query.map_err(Problem::bad)?);
+) -> Result<Response, HttpError> {
+    let (Path(key), Query(mut query)) =
+        (key.map_err(bad_parameter)?, query.map_err(bad_parameter)?);
     let call = Call::take(&method, &mut query)?;
     let limit =
         LimitBuilder::parse(query.iter().map(|(name, text)| (name.as_str(), text.as_str())));
-    call.run(&limiter, &Target::new(key, limit.map_err(Problem::bad)?)).await
+    call.run(&limiter, &Target::new(key, limit.map_err(bad_parameter)?)).await
 }
 
 async fn of_rule(
@@ -60,22 +53,22 @@ async fn of_rule(
     method: Method,
     uri: Uri,
     query: Result<Query<Settings>, QueryRejection>,
-) -> Result<Response, Problem> {
-    let Query(mut query) = query.map_err(Problem::bad)?;
+) -> Result<Response, HttpError> {
+    let Query(mut query) = query.map_err(bad_parameter)?;
     let call = Call::take(&method, &mut query)?;
     if let Some((name, _)) = query.first() {
-        return Err(Problem::bad(format!(
+        return Err(bad_parameter(format!(
             "{name}: the rule has the limit; give only cost or slot"
         )));
     }
     // A value may have an encoded slash, so the path is split before it is decoded.
     let parts = uri.path().split('/').skip(RULES.split('/').count());
     let parts = parts.map(|part| percent_encoding::percent_decode_str(part).decode_utf8());
-    let parts: Vec<_> = parts.collect::<Result<_, _>>().map_err(Problem::bad)?;
+    let parts: Vec<_> = parts.collect::<Result<_, _>>().map_err(bad_parameter)?;
     let Some((domain, pairs)) =
         parts.split_first().filter(|_| parts.len() > 1 && parts.len() % 2 == 1)
     else {
-        return Err(Problem::bad(
+        return Err(bad_parameter(
             "give a domain, and then one or more keys, each with a value; write a slash in a value as %2F",
         ));
     };
@@ -84,7 +77,10 @@ async fn of_rule(
         None if limiter.rules().has_domain(domain) => {
             Ok(Json(json!({ "admitted": true, "rule": null })).into_response())
         }
-        None => Err(Problem::NoDomain(domain.to_string())),
+        None => {
+            let message = format!("the rules have no domain {domain:?}");
+            Err(HttpError::new(StatusCode::NOT_FOUND, "unknown_domain", message))
+        }
     }
 }
 
@@ -119,21 +115,21 @@ enum Call {
 
 impl Call {
     /// Removes the call's own parameters from the query.
-    fn take(method: &Method, query: &mut Settings) -> Result<Self, Problem> {
+    fn take(method: &Method, query: &mut Settings) -> Result<Self, HttpError> {
         let is_repeated = |at: &usize| query[..*at].iter().any(|it| it.0 == query[*at].0);
         if let Some(at) = (0..query.len().min(32)).find(is_repeated) {
-            return Err(Problem::bad(format!("{}: it is given twice", query[at].0)));
+            return Err(bad_parameter(format!("{}: it is given twice", query[at].0)));
         }
         let mut take =
             |name: &str| query.iter().position(|it| it.0 == name).map(|at| query.remove(at).1);
         let cost = take("cost")
             .map(|it| it.parse())
             .transpose()
-            .or(Err(Problem::bad("cost: give a whole number")))?;
+            .or(Err(bad_parameter("cost: give a whole number")))?;
         let slot = take("slot")
             .map(|it| it.parse())
             .transpose()
-            .map_err(|why| Problem::bad(format!("slot: {why}")))?;
+            .map_err(|why| bad_parameter(format!("slot: {why}")))?;
         match (method, cost, slot) {
             (&Method::POST, cost, None) => Ok(Self::Hit(cost.unwrap_or(1))),
             (&Method::POST, cost, Some(slot)) => Ok(Self::Renew(slot, cost.unwrap_or(1))),
@@ -141,20 +137,20 @@ impl Call {
             (&Method::PATCH, Some(cost), None) => Ok(Self::Refund(cost)),
             (&Method::PATCH, None, Some(slot)) => Ok(Self::Release(slot)),
             (&Method::DELETE, None, None) => Ok(Self::Reset),
-            _ => Err(Problem::bad(
+            _ => Err(bad_parameter(
                 "GET takes no slot, PATCH has a cost or a slot, and DELETE has neither",
             )),
         }
     }
 
-    async fn run(self, limiter: &Limiter, target: &Target) -> Result<Response, Problem> {
+    async fn run(self, limiter: &Limiter, target: &Target) -> Result<Response, HttpError> {
         let has_slots = target.limit().algorithm() == Algorithm::Concurrency;
         let decided = match self {
             Self::Refund(_) if has_slots => {
-                return Err(Problem::bad("cost: a slot is released by its name"));
+                return Err(bad_parameter("cost: a slot is released by its name"));
             }
             Self::Release(_) | Self::Renew(..) if !has_slots => {
-                return Err(Problem::bad("slot: only concurrency has slots"));
+                return Err(bad_parameter("slot: only concurrency has slots"));
             }
             Self::Renew(slot, cost) => limiter.renew(target, slot, cost).await,
             Self::Hit(cost) => limiter.hit(target, cost).await,
@@ -164,12 +160,28 @@ impl Call {
             Self::Reset => limiter.reset(target).await,
         };
         let decision = match (self, decided) {
-            (Self::Release(_), Ok(decision)) if decision.is_over => return Err(Problem::NoSlot),
+            (Self::Release(_), Ok(decision)) if decision.is_over => {
+                return Err(HttpError::new(
+                    StatusCode::NOT_FOUND,
+                    "unknown_slot",
+                    "the slot has ended",
+                ));
+            }
             (_, Ok(decision)) => decision,
             (Self::Peek(_), Err(failure)) if failure.may_have_happened() => {
-                return Err(Problem::Unanswered(failure.code()));
+                let message = "the owners did not answer";
+                return Err(HttpError::new(
+                    StatusCode::SERVICE_UNAVAILABLE,
+                    failure.code(),
+                    message,
+                ));
             }
-            (_, Err(failure)) => return Err(Problem::Failed(failure)),
+            (_, Err(failure @ Failure::TooLarge { .. })) => {
+                return Err(HttpError::failed(StatusCode::BAD_REQUEST, &failure));
+            }
+            (_, Err(failure)) => {
+                return Err(HttpError::failed(StatusCode::SERVICE_UNAVAILABLE, &failure));
+            }
         };
         let millis = |time: std::time::Duration| time.as_micros().div_ceil(1_000);
         let body = json!({
@@ -190,35 +202,6 @@ impl Call {
     }
 }
 
-impl Problem {
-    fn bad(why: impl ToString) -> Self {
-        Self::Bad(why.to_string())
-    }
-}
-
-impl IntoResponse for Problem {
-    fn into_response(self) -> Response {
-        let may_have_happened = matches!(&self, Self::Failed(it) if it.may_have_happened());
-        let (status, code, message) = match self {
-            Self::Bad(message) => (StatusCode::BAD_REQUEST, "bad_parameter", message),
-            Self::NoDomain(name) => (
-                StatusCode::NOT_FOUND,
-                "unknown_domain",
-                format!("the rules have no domain {name:?}"),
-            ),
-            Self::NoSlot => {
-                (StatusCode::NOT_FOUND, "unknown_slot", "the slot has ended".to_owned())
-            }
-            Self::Unanswered(code) => {
-                (StatusCode::SERVICE_UNAVAILABLE, code, "the owners did not answer".to_owned())
-            }
-            Self::Failed(it @ Failure::TooLarge { .. }) => {
-                (StatusCode::BAD_REQUEST, it.code(), it.to_string())
-            }
-            Self::Failed(it) => (StatusCode::SERVICE_UNAVAILABLE, it.code(), it.to_string()),
-        };
-        let error =
-            json!({ "code": code, "message": message, "may_have_happened": may_have_happened });
-        (status, Json(json!({ "error": error }))).into_response()
-    }
+fn bad_parameter(why: impl ToString) -> HttpError {
+    HttpError::new(StatusCode::BAD_REQUEST, "bad_parameter", why.to_string())
 }

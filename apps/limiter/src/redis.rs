@@ -2,21 +2,25 @@
 
 use std::pin::Pin;
 
-use peer_ring_kv::fronts::{RedisCommand, Replies};
-use peer_ring_kv::resp::request::Request;
+use peer_ring_fronts::{CommandSpec, RedisCommand, Replies, Request};
 
 use crate::decision::seconds;
 use crate::limit::{Algorithm, BadLimit, Limit, Mode};
 use crate::limiter::{Limiter, Target};
 use crate::period::Period;
 
-/// The command, for the Redis front of the key-value store.
+/// The command, for the Redis front of a node.
 #[derive(Clone, Debug)]
 pub struct Throttle(pub Limiter);
 
 impl RedisCommand for Throttle {
     fn name(&self) -> &'static str {
         "cl.throttle"
+    }
+
+    fn spec(&self) -> CommandSpec {
+        // Any arity, since a wrong one is answered with the usage.
+        CommandSpec::new(self.name(), -1).with_summary("Counts a hit against a rate limit.")
     }
 
     fn serve<'a>(

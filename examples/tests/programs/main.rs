@@ -18,3 +18,4 @@ mod namespaces;
 mod parity;
 mod peer_ring_http;
 mod readme;
+mod redis_command;

@@ -11,30 +11,30 @@ const SMALL_BYTES: usize = 64 * 1024;
 
 /// The total memory that all connections may hold.
 #[derive(Debug)]
-pub(crate) struct Budget {
+pub struct Budget {
     bytes_max: usize,
     bytes: AtomicUsize,
 }
 
 /// One connection's share of the budget.
 #[derive(Debug)]
-pub(crate) struct Share {
+pub struct Share {
     budget: Arc<Budget>,
     bytes: usize,
 }
 
 /// Too little of the budget is free.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct NoRoom;
+pub struct NoRoom;
 
 impl Budget {
     /// A budget of `bytes_max` bytes.
-    pub(crate) fn new(bytes_max: u32) -> Arc<Self> {
+    pub fn new(bytes_max: u32) -> Arc<Self> {
         Arc::new(Self { bytes_max: bytes_max as usize, bytes: AtomicUsize::new(0) })
     }
 
     /// An empty share.
-    pub(crate) fn share(self: &Arc<Self>) -> Share {
+    pub fn share(self: &Arc<Self>) -> Share {
         Share { budget: Arc::clone(self), bytes: 0 }
     }
 }
@@ -42,7 +42,7 @@ impl Budget {
 impl Share {
     /// Resizes this share to `bytes`. The share is unchanged if the budget has no room.
     #[inline]
-    pub(crate) fn resize(&mut self, bytes: usize) -> Result<(), NoRoom> {
+    pub fn resize(&mut self, bytes: usize) -> Result<(), NoRoom> {
         let bytes = if bytes < SMALL_BYTES { 0 } else { bytes };
         if bytes <= self.bytes {
             if bytes < self.bytes {

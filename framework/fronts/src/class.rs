@@ -2,7 +2,7 @@
 
 /// The kind of work that a command causes in the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Class {
+pub enum Class {
     /// It reads one or more keys.
     Read,
     /// It writes one or more keys.
@@ -15,7 +15,7 @@ pub(crate) enum Class {
 
 /// The outcome of a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Outcome {
+pub enum Outcome {
     /// The command succeeded.
     Done,
     /// The request was invalid.

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-pub use crate::limits::{BadLimit, Limits};
+use crate::limits::Limits;
 use crate::namespace;
 
-/// The fronts of a key-value store. A front that is omitted is disabled.
+/// The fronts of a node. A front that is omitted is disabled.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct FrontConfig {
@@ -34,9 +34,16 @@ impl FrontConfig {
         Duration::from_millis(self.grace_ms)
     }
 
-    /// The settings of HTTP, which also apply to a port for orders.
+    /// The settings of HTTP, which also apply to a port for admin operations.
     pub(crate) fn http_or_default(&self) -> HttpConfig {
         self.http.clone().unwrap_or_default()
+    }
+
+    /// How long a client may take to send the body of a request.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn body_timeout(&self) -> Duration {
+        Duration::from_millis(self.http_or_default().body_timeout_ms)
     }
 }
 
@@ -46,7 +53,7 @@ impl FrontConfig {
 pub struct RedisConfig {
     /// `host:port`.
     pub listen: String,
-    /// The one namespace that it serves.
+    /// The one namespace of the store that it serves.
     pub namespace: String,
     /// Whether `FLUSHALL` and `FLUSHDB` may delete every key of the namespace.
     pub allow_flush: bool,
@@ -85,12 +92,6 @@ impl Default for HttpConfig {
             head_timeout_ms: 60_000,
             body_timeout_ms: 30_000,
         }
-    }
-}
-
-impl HttpConfig {
-    pub(crate) fn body_timeout(&self) -> Duration {
-        Duration::from_millis(self.body_timeout_ms)
     }
 }
 

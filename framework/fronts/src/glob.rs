@@ -84,8 +84,8 @@ fn one_of(list: &[u8], byte: u8) -> (bool, usize) {
 }
 
 /// How all that matches `pattern` begins, and whether nothing else matches.
-#[cfg(feature = "lua")]
-pub(crate) fn literal_start(mut pattern: &[u8]) -> (Vec<u8>, bool) {
+#[doc(hidden)]
+pub fn literal_start(mut pattern: &[u8]) -> (Vec<u8>, bool) {
     let mut literal = Vec::new();
     loop {
         match pattern {

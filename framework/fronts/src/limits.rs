@@ -6,8 +6,6 @@ use peer_ring_core::failure::{Failure, SizeOf};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use crate::change::Sizes;
-
 const KIB: u32 = 1024;
 const MIB: u32 = 1024 * KIB;
 
@@ -110,6 +108,7 @@ impl Limits {
     ///
     /// # Errors
     /// [`Failure::TooLarge`] if the key exceeds the limit.
+    #[inline]
     pub fn check_key(&self, key: &[u8]) -> Result<(), Failure> {
         check(SizeOf::Key, key.len(), self.key_bytes_max)
     }
@@ -118,12 +117,14 @@ impl Limits {
     ///
     /// # Errors
     /// [`Failure::TooLarge`] if the value exceeds the limit.
+    #[inline]
     pub fn check_value(&self, value: &[u8]) -> Result<(), Failure> {
         check(SizeOf::Value, value.len(), self.value_bytes_max)
     }
 
     /// The limits on what a change writes.
     #[must_use]
+    #[inline]
     pub fn sizes(&self) -> Sizes {
         Sizes { key_bytes_max: self.key_bytes_max, value_bytes_max: self.value_bytes_max }
     }
@@ -132,6 +133,22 @@ impl Limits {
     #[must_use]
     pub fn stall_timeout(&self) -> Duration {
         Duration::from_millis(self.stall_timeout_ms.into())
+    }
+}
+
+/// The size limits of the front that a change came through.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Sizes {
+    /// The maximum key size.
+    pub key_bytes_max: u32,
+    /// The maximum value size. All keys and values that a change writes may together be as large as
+    /// one key and one value.
+    pub value_bytes_max: u32,
+}
+
+impl Default for Sizes {
+    fn default() -> Self {
+        Self { key_bytes_max: 1 << 20, value_bytes_max: 32 << 20 }
     }
 }
 
@@ -147,6 +164,7 @@ pub struct BadLimit {
     pub least: u32,
 }
 
+#[inline]
 fn check(what: SizeOf, bytes: usize, bytes_max: u32) -> Result<(), Failure> {
     if bytes > bytes_max as usize {
         return Err(Failure::TooLarge { what, bytes: bytes as u64, bytes_max: bytes_max.into() });

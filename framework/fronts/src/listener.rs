@@ -19,30 +19,30 @@ use super::metrics::{Metrics, OpenConnectionGuard};
 /// The delay after a failed accept. The usual cause is a lack of file descriptors.
 const PAUSE: Duration = Duration::from_millis(100);
 /// The idle time after which TCP sends up to three keepalive probes.
-pub(crate) const KEEPALIVE_AFTER: Duration = Duration::from_secs(60);
+pub const KEEPALIVE_AFTER: Duration = Duration::from_secs(60);
 const KEEPALIVE_EVERY: Duration = Duration::from_secs(10);
 const KEEPALIVE_TIMES: u32 = 3;
 /// The maximum number of rejected connections that stay open so that their clients can read the
 /// error. Each uses a file descriptor, so the actual number is an eighth of the connection limit,
 /// clamped to these bounds. Others are closed immediately.
-const LEAVING_MAX: usize = 64;
-const LEAVING_MIN: usize = 4;
-/// How long a connection in a reserved place may take for its handshake.
-const KEPT_HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(1);
+const REJECTED_MAX: usize = 64;
+const REJECTED_MIN: usize = 4;
+/// How long a connection with a reserved permit may take for its handshake.
+const RESERVED_HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The minimum interval between log messages about failed accepts.
-const SAY_EVERY: Duration = Duration::from_secs(10);
+const LOG_EVERY: Duration = Duration::from_secs(10);
 
 /// An accepted connection.
-pub(crate) struct Arrival {
+pub struct Accepted {
     stream: std::net::TcpStream,
     /// The client's address.
-    pub address: SocketAddr,
+    pub(crate) address: SocketAddr,
     /// Turns true when the front stops.
-    pub stop: watch::Receiver<bool>,
+    pub(crate) stop: watch::Receiver<bool>,
     /// Counts the connection against the limit and in the metrics.
-    pub place: ConnectionPermit,
-    /// Whether the connection uses a reserved place because all regular places are taken.
-    pub is_extra: bool,
+    permit: ConnectionPermit,
+    /// Whether the connection has a reserved permit, because all others are taken.
+    pub(crate) is_reserved: bool,
 }
 
 /// A permit for one connection to a front, released on drop.
@@ -51,7 +51,7 @@ pub(crate) struct ConnectionPermit {
     _open: OpenConnectionGuard,
 }
 
-impl Arrival {
+impl Accepted {
     /// The connection, registered with this thread and past its handshake; `None` if it has ended.
     /// A client that lacks TLS where it is required gets the response `needs_tls`.
     pub(crate) async fn into_stream(
@@ -60,14 +60,14 @@ impl Arrival {
         needs_tls: &[u8],
     ) -> Option<(Stream, ConnectionPermit)> {
         let tcp = TcpStream::from_std(self.stream).ok()?;
-        let Some(tls) = tls else { return Some((tcp.into(), self.place)) };
+        let Some(tls) = tls else { return Some((tcp.into(), self.permit)) };
         let accepted = tokio::select! {
             accepted = tls.accept(tcp) => accepted,
             _ = self.stop.wait_for(|stops| *stops) => return None,
-            () = tokio::time::sleep(KEPT_HANDSHAKE_TIMEOUT), if self.is_extra => return None,
+            () = tokio::time::sleep(RESERVED_HANDSHAKE_TIMEOUT), if self.is_reserved => return None,
         };
         match accepted {
-            Ok(stream) => Some((stream, self.place)),
+            Ok(stream) => Some((stream, self.permit)),
             Err(NotAccepted::Plain(mut tcp)) => {
                 tcp.write_all(needs_tls).await.ok()?;
                 closing::close(&mut tcp).await;
@@ -79,11 +79,11 @@ impl Arrival {
 }
 
 /// A listener with its connection limits.
-pub(crate) struct Door {
-    pub listener: std::net::TcpListener,
-    pub places: Arc<Semaphore>,
-    /// Places reserved for probes and operators when all others are taken.
-    pub kept: Arc<Semaphore>,
+pub(crate) struct Listener {
+    pub socket: std::net::TcpListener,
+    pub permits: Arc<Semaphore>,
+    /// Permits reserved for probes and operators when all others are taken.
+    pub reserved: Arc<Semaphore>,
     pub metrics: Arc<Metrics>,
     /// The response to a client above the connection limit.
     pub full: &'static [u8],
@@ -92,18 +92,18 @@ pub(crate) struct Door {
     pub stall_timeout: Duration,
 }
 
-impl Door {
+impl Listener {
     /// Accepts connections until the front stops, and passes each to `serve`.
-    pub(crate) async fn open(mut self, serve: impl Fn(Arrival)) -> io::Result<()> {
-        let listener = TcpListener::from_std(self.listener.try_clone()?)?;
-        let leaving_max = (self.places.available_permits() / 8).clamp(LEAVING_MIN, LEAVING_MAX);
-        let mut leaving = FuturesUnordered::new();
+    pub(crate) async fn accept(mut self, serve: impl Fn(Accepted)) -> io::Result<()> {
+        let listener = TcpListener::from_std(self.socket.try_clone()?)?;
+        let rejected_max = (self.permits.available_permits() / 8).clamp(REJECTED_MIN, REJECTED_MAX);
+        let mut rejected = FuturesUnordered::new();
         let mut failures = AcceptFailures::default();
         loop {
             let accepted = tokio::select! {
                 biased;
                 _ = self.stop.wait_for(|stops| *stops) => return Ok(()),
-                Some(()) = leaving.next() => continue,
+                Some(()) = rejected.next() => continue,
                 accepted = listener.accept() => accepted,
             };
             let (stream, address) = match accepted {
@@ -116,30 +116,30 @@ impl Door {
                     continue;
                 }
             };
-            let Some((permit, is_extra)) = self.permit() else {
-                self.turn_away(&stream);
-                if leaving.len() < leaving_max {
-                    leaving.push(async move { closing::close(&mut { stream }).await });
+            let Some((permit, is_reserved)) = self.permit() else {
+                self.reject(&stream);
+                if rejected.len() < rejected_max {
+                    rejected.push(async move { closing::close(&mut { stream }).await });
                 }
                 continue;
             };
-            let place = ConnectionPermit { _permit: permit, _open: self.metrics.open() };
+            let permit = ConnectionPermit { _permit: permit, _open: self.metrics.open() };
             let stop = self.stop.clone();
             // The client may already have disconnected.
             if let Ok(stream) = prepare(stream, self.stall_timeout) {
-                serve(Arrival { stream, address, stop, place, is_extra });
+                serve(Accepted { stream, address, stop, permit, is_reserved });
             }
         }
     }
 
     /// Acquires a permit, and returns whether it is a reserved one.
     fn permit(&self) -> Option<(OwnedSemaphorePermit, bool)> {
-        let take = |places: &Arc<Semaphore>| Arc::clone(places).try_acquire_owned().ok();
-        let ordinary = take(&self.places).map(|permit| (permit, false));
-        ordinary.or_else(|| take(&self.kept).map(|permit| (permit, true)))
+        let take = |permits: &Arc<Semaphore>| Arc::clone(permits).try_acquire_owned().ok();
+        let ordinary = take(&self.permits).map(|permit| (permit, false));
+        ordinary.or_else(|| take(&self.reserved).map(|permit| (permit, true)))
     }
 
-    fn turn_away(&self, stream: &TcpStream) {
+    fn reject(&self, stream: &TcpStream) {
         self.metrics.refuse();
         // The send buffer is empty, so this fits. If the client has disconnected, the error is
         // harmless.
@@ -151,17 +151,17 @@ impl Door {
 #[derive(Default)]
 struct AcceptFailures {
     times: u64,
-    said_at: Option<Instant>,
+    logged_at: Option<Instant>,
 }
 
 impl AcceptFailures {
     /// Counts a failure. Returns the count when a log message is due.
     fn count(&mut self, now: Instant) -> Option<u64> {
         self.times += 1;
-        if self.said_at.is_some_and(|at| now.duration_since(at) < SAY_EVERY) {
+        if self.logged_at.is_some_and(|at| now.duration_since(at) < LOG_EVERY) {
             return None;
         }
-        self.said_at = Some(now);
+        self.logged_at = Some(now);
         Some(std::mem::take(&mut self.times))
     }
 }
@@ -196,9 +196,9 @@ mod tests {
     #[test]
     fn what_fails_again_and_again_is_said_now_and_then_with_how_often() {
         let (mut failures, start) = (AcceptFailures::default(), Instant::now());
-        let said: Vec<_> =
-            (0..=100).filter_map(|at| failures.count(start + at * SAY_EVERY / 50)).collect();
-        assert_eq!(said, [1, 50, 50]);
+        let logged: Vec<_> =
+            (0..=100).filter_map(|at| failures.count(start + at * LOG_EVERY / 50)).collect();
+        assert_eq!(logged, [1, 50, 50]);
     }
 
     #[test]

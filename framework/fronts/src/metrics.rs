@@ -3,7 +3,7 @@
 //! Each connection counts in its own [`TurnTally`] and flushes it once per turn. All threads share
 //! the counters here, so an update costs as much as a lookup.
 
-mod shown;
+mod export;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -11,9 +11,9 @@ use std::time::Duration;
 
 use peer_ring::LATENCY_BOUNDS_US;
 
-pub(crate) use crate::class::{Class, Outcome};
+use crate::class::{Class, Outcome};
 
-pub(crate) use shown::Shown;
+pub(crate) use export::MetricsExport;
 
 const BUCKETS: usize = LATENCY_BOUNDS_US.len() + 1;
 
@@ -32,12 +32,12 @@ impl Class {
 }
 
 /// The name of a front's command, and its class.
-pub(crate) type Named = (&'static str, Class);
+pub type CountedCommand = (&'static str, Class);
 
 /// The counters of one front.
-pub(crate) struct Metrics {
+pub struct Metrics {
     front: &'static str,
-    commands: Vec<Named>,
+    commands: Vec<CountedCommand>,
     counts: Vec<CommandCounters>,
     hits: AtomicU64,
     misses: AtomicU64,
@@ -59,7 +59,7 @@ struct CommandCounters {
 
 /// A snapshot of one command's counters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct CommandCounts {
+pub struct CommandCounts {
     pub done: u64,
     pub refused: u64,
     pub failed: u64,
@@ -71,7 +71,7 @@ pub(crate) struct CommandCounts {
 impl CommandCounts {
     /// The latency in microseconds at quantile `part`, at bucket resolution; `None` if there were
     /// no calls.
-    pub(crate) fn quantile_us(&self, part: f64) -> Option<u64> {
+    pub fn quantile_us(&self, part: f64) -> Option<u64> {
         let count: u64 = self.buckets.iter().sum();
         let wanted = ((count as f64 * part).ceil() as u64).max(1);
         let mut so_far = 0;
@@ -85,7 +85,7 @@ impl CommandCounts {
 
 impl Metrics {
     /// Counters for `commands`. A command is identified by its index in that list.
-    pub(crate) fn new(front: &'static str, commands: Vec<Named>) -> Self {
+    pub fn new(front: &'static str, commands: Vec<CountedCommand>) -> Self {
         let counts = commands.iter().map(|_| CommandCounters::default()).collect();
         Self {
             front,
@@ -103,51 +103,52 @@ impl Metrics {
     }
 
     /// Counts a connection as open until the returned guard is dropped.
-    pub(crate) fn open(self: &Arc<Self>) -> OpenConnectionGuard {
+    pub fn open(self: &Arc<Self>) -> OpenConnectionGuard {
         self.open.fetch_add(1, Ordering::Relaxed);
         self.opened.fetch_add(1, Ordering::Relaxed);
         OpenConnectionGuard(Arc::clone(self))
     }
 
     /// Counts a connection that was rejected at the limit.
-    pub(crate) fn refuse(&self) {
+    pub fn refuse(&self) {
         self.refused.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Counts a connection that was closed because its client misbehaved or was inactive.
-    pub(crate) fn dropped(&self) {
+    pub fn dropped(&self) {
         self.dropped.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Counts bytes from and to clients.
-    pub(crate) fn bytes(&self, bytes_in: usize, bytes_out: usize) {
+    #[inline]
+    pub fn bytes(&self, bytes_in: usize, bytes_out: usize) {
         self.bytes_in.fetch_add(bytes_in as u64, Ordering::Relaxed);
         self.bytes_out.fetch_add(bytes_out as u64, Ordering::Relaxed);
     }
 
     /// The number of open connections.
-    pub(crate) fn connections(&self) -> u64 {
+    pub fn connections(&self) -> u64 {
         self.open.load(Ordering::Relaxed)
     }
 
     /// The total number of connections opened.
-    pub(crate) fn connections_so_far(&self) -> u64 {
+    pub fn connections_so_far(&self) -> u64 {
         self.opened.load(Ordering::Relaxed)
     }
 
     /// The total number of connections rejected at the limit.
-    pub(crate) fn refused_so_far(&self) -> u64 {
+    pub fn refused_so_far(&self) -> u64 {
         self.refused.load(Ordering::Relaxed)
     }
 
     /// The total number of commands.
-    pub(crate) fn commands_so_far(&self) -> u64 {
+    pub fn commands_so_far(&self) -> u64 {
         let outcomes = self.counts.iter().flat_map(|command| &command.outcomes);
         outcomes.map(|count| count.load(Ordering::Relaxed)).sum()
     }
 
     /// The name and counters of each command.
-    pub(crate) fn by_command(&self) -> impl Iterator<Item = (&'static str, CommandCounts)> {
+    pub fn by_command(&self) -> impl Iterator<Item = (&'static str, CommandCounts)> {
         self.commands.iter().zip(&self.counts).map(|((name, _), command)| {
             let [done, refused, failed] =
                 command.outcomes.each_ref().map(|count| count.load(Ordering::Relaxed));
@@ -158,22 +159,23 @@ impl Metrics {
     }
 
     /// The total numbers of key hits and misses.
-    pub(crate) fn reads_so_far(&self) -> (u64, u64) {
+    pub fn reads_so_far(&self) -> (u64, u64) {
         (self.hits.load(Ordering::Relaxed), self.misses.load(Ordering::Relaxed))
     }
 
     /// Bytes from and to clients so far.
-    pub(crate) fn bytes_so_far(&self) -> (u64, u64) {
+    pub fn bytes_so_far(&self) -> (u64, u64) {
         (self.bytes_in.load(Ordering::Relaxed), self.bytes_out.load(Ordering::Relaxed))
     }
 
     /// Counts one command.
-    pub(crate) fn command(&self, command: usize, outcome: Outcome, time: Duration) {
+    pub fn command(&self, command: usize, outcome: Outcome, time: Duration) {
         let mut tally = TurnTally::default();
         tally.add(self, command, outcome, time);
-        tally.hand_over(self);
+        tally.flush(self);
     }
 
+    #[inline]
     fn add(&self, run: &CommandStreak) {
         let command = &self.counts[run.command];
         command.buckets[run.bucket].fetch_add(run.count, Ordering::Relaxed);
@@ -183,7 +185,7 @@ impl Metrics {
 }
 
 /// A guard that counts a connection as open.
-pub(crate) struct OpenConnectionGuard(Arc<Metrics>);
+pub struct OpenConnectionGuard(Arc<Metrics>);
 
 impl Drop for OpenConnectionGuard {
     fn drop(&mut self) {
@@ -193,7 +195,7 @@ impl Drop for OpenConnectionGuard {
 
 /// One connection's counts in this turn: the latest run of similar commands, and the reads.
 #[derive(Debug, Default)]
-pub(crate) struct TurnTally {
+pub struct TurnTally {
     run: Option<CommandStreak>,
     hits: u64,
     misses: u64,
@@ -210,13 +212,8 @@ struct CommandStreak {
 
 impl TurnTally {
     /// Counts one command.
-    pub(crate) fn add(
-        &mut self,
-        metrics: &Metrics,
-        command: usize,
-        outcome: Outcome,
-        time: Duration,
-    ) {
+    #[inline]
+    pub fn add(&mut self, metrics: &Metrics, command: usize, outcome: Outcome, time: Duration) {
         let micros = u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
         let bucket = LATENCY_BOUNDS_US.partition_point(|bound| *bound < micros);
         let like = |run: &&mut CommandStreak| {
@@ -227,13 +224,13 @@ impl TurnTally {
             run.sum_us = run.sum_us.saturating_add(micros);
             return;
         }
-        self.hand_over_run(metrics);
+        self.flush_run(metrics);
         self.run = Some(CommandStreak { command, outcome, bucket, count: 1, sum_us: micros });
     }
 
     /// Counts one read of a key.
     #[inline]
-    pub(crate) fn read(&mut self, has_found: bool) {
+    pub fn read(&mut self, has_found: bool) {
         if has_found {
             self.hits += 1;
         } else {
@@ -242,8 +239,9 @@ impl TurnTally {
     }
 
     /// Flushes the counts to the shared counters.
-    pub(crate) fn hand_over(&mut self, metrics: &Metrics) {
-        self.hand_over_run(metrics);
+    #[inline]
+    pub fn flush(&mut self, metrics: &Metrics) {
+        self.flush_run(metrics);
         for (count, all) in [(&mut self.hits, &metrics.hits), (&mut self.misses, &metrics.misses)] {
             if *count > 0 {
                 all.fetch_add(std::mem::take(count), Ordering::Relaxed);
@@ -251,7 +249,8 @@ impl TurnTally {
         }
     }
 
-    fn hand_over_run(&mut self, metrics: &Metrics) {
+    #[inline]
+    fn flush_run(&mut self, metrics: &Metrics) {
         if let Some(run) = self.run.take() {
             metrics.add(&run);
         }
@@ -267,7 +266,7 @@ mod tests {
 
     fn shown(metrics: &Arc<Metrics>) -> String {
         let mut registry = Registry::default();
-        registry.register_collector(Box::new(Shown(vec![Arc::clone(metrics)])));
+        registry.register_collector(Box::new(MetricsExport(vec![Arc::clone(metrics)])));
         let mut text = String::new();
         encode(&mut text, &registry).unwrap();
         text
@@ -283,7 +282,7 @@ mod tests {
         let none_yet = r#"kv_commands_total{front="redis",command="get",outcome="done"} 0"#;
         assert!(shown(&metrics).contains(none_yet), "what has not happened yet is shown as well");
         tally.add(&metrics, 1, Outcome::Failed, Duration::from_secs(90));
-        tally.hand_over(&metrics);
+        tally.flush(&metrics);
         let text = shown(&metrics);
         for line in [
             r#"kv_commands_total{front="redis",command="get",outcome="done"} 2"#,
@@ -311,7 +310,7 @@ mod tests {
         for micros in [7, 90_000_000] {
             tally.add(&metrics, 0, Outcome::Done, Duration::from_micros(micros));
         }
-        tally.hand_over(&metrics);
+        tally.flush(&metrics);
         let (_, counts) = metrics.by_command().next().unwrap();
         assert_eq!((counts.buckets[1], counts.buckets[BUCKETS - 1]), (1, 1));
     }

@@ -1,57 +1,26 @@
-//! A node's client-facing servers, or fronts: the Redis protocol and HTTP.
-//!
-//! ```no_run
-//! # async fn example(handle: peer_ring::Handle<peer_ring_kv::Kv>) -> Result<(), Box<dyn std::error::Error>> {
-//! use peer_ring_kv::fronts::{FrontConfig, HttpConfig, RedisConfig, serve};
-//!
-//! let config = FrontConfig {
-//!     redis: Some(RedisConfig::default()),
-//!     http: Some(HttpConfig::default()),
-//!     ..FrontConfig::default()
-//! };
-//! let serving = serve(handle, config).await?;
-//! println!("redis at {:?}, http at {:?}", serving.redis(), serving.http());
-//! serving.stop().await;
-//! # Ok(())
-//! # }
-//! ```
-
-pub(crate) mod awake;
-pub(crate) mod budget;
-pub(crate) mod closing;
-pub(crate) mod config;
-pub(crate) mod listener;
-pub(crate) mod metrics;
-mod module;
-mod pushes;
-mod security;
+//! Binds a node's ports, serves them, and stops them.
 
 use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 use std::time::Duration;
 
-use peer_ring::{Handle, Usage};
+use peer_ring::{App, Handle, Usage};
 use thiserror::Error;
 use tokio::sync::{Semaphore, watch};
 
-pub use config::{BadLimit, FrontConfig, HttpConfig, Limits, RedisConfig};
-pub use module::{Deferred, Module, RedisCommand};
-pub use pushes::{Pushes, Subscriber};
-pub use security::FrontSecurity;
+use crate::config::FrontConfig;
+use crate::http::{self, AppRoutes, HttpFront};
+use crate::limits::BadLimit;
+use crate::listener::{Accepted, Listener};
+use crate::metrics::{Metrics, MetricsExport};
+use crate::module::Module;
+use crate::node::Node;
+use crate::redis::front::{self as redis, AppCommands, RedisFront};
+use crate::redis::module_session;
+use crate::security::FrontSecurity;
 
-pub use crate::http::Requester;
-pub use crate::resp::{KeyspaceEvents, Replies, Tracking, TrackingMode};
-
-use crate::admin::NamespaceAdmin;
-use crate::app::Kv;
-use crate::client::UnknownNamespace;
-use crate::namespace::Namespace;
-use crate::{http, resp};
-use listener::{Arrival, Door};
-use metrics::{Metrics, Shown};
-
-/// The connection limit of the port for orders.
+/// The connection limit of the port for admin operations.
 const OPERATORS_MAX: u32 = 16;
 
 /// The running fronts of a node.
@@ -61,10 +30,11 @@ pub struct Serving {
     redis: Option<SocketAddr>,
     http: Option<SocketAddr>,
     operate: Option<SocketAddr>,
+    /// They live as long as this value, even if no port serves them.
     modules: Vec<Module>,
     stop: watch::Sender<bool>,
     /// The semaphores that limit connections, each with its total number of permits.
-    places: Vec<(Arc<Semaphore>, u32)>,
+    permits: Vec<(Arc<Semaphore>, u32)>,
     metrics: Vec<Arc<Metrics>>,
     stall_timeout: Duration,
     grace: Duration,
@@ -72,60 +42,71 @@ pub struct Serving {
 
 /// Why the fronts failed to start. After this error, no front is running.
 #[derive(Debug, Error)]
-pub enum FrontError {
+#[non_exhaustive]
+pub enum ServeError {
     /// Listening on an address failed.
     #[error("{field}: cannot listen on {address}: {source}")]
     Listen {
-        /// The configuration field.
+        /// The configuration field: `redis.listen`, `http.listen`, `operate_listen` or `grpc`.
         field: &'static str,
         /// The configured address.
         address: String,
         /// The cause.
         source: io::Error,
     },
-    /// A front is configured with a namespace that does not exist.
-    #[error("redis.namespace: {0}")]
-    Namespace(#[from] UnknownNamespace),
     /// A limit is invalid.
     #[error("limits.{0}")]
     Limit(#[from] BadLimit),
 }
 
-/// Serves clients of `handle`'s node, until it stops. There is no TLS, and everybody has every right.
-///
-/// All addresses are bound before any connection is accepted.
-///
-/// # Errors
-/// [`FrontError`] names the configuration field that caused the error.
-pub async fn serve(handle: Handle<Kv>, config: FrontConfig) -> Result<Serving, FrontError> {
-    serve_secured(handle, config, FrontSecurity::default()).await
+/// What an app serves at the ports themselves, and not as a module.
+#[doc(hidden)]
+pub struct AppFronts {
+    pub routes: AppRoutes,
+    pub commands: AppCommands,
+    /// Starts the task of a Redis connection.
+    pub serve_redis: Box<dyn Fn(Arc<RedisFront>, Accepted) + Send>,
 }
 
-/// Like [`serve`], with TLS, users or a port for orders.
+/// Serves `modules` to the clients of `handle`'s node, until it stops.
+///
+/// The HTTP front also has the node's probes, metrics, dashboard and admin routes. The Redis front also has `AUTH`,
+/// `CLIENT`, `COMMAND`, `ECHO`, `HELLO`, `PING`, `QUIT`, `RESET` and `SELECT 0`. It ignores the settings `namespace` and
+/// `allow_flush`, which are the store's. All addresses are bound before any connection is accepted.
 ///
 /// # Errors
-/// As [`serve`].
-pub async fn serve_secured(
-    handle: Handle<Kv>,
-    config: FrontConfig,
-    security: FrontSecurity,
-) -> Result<Serving, FrontError> {
-    serve_with(handle, config, security, Vec::new()).await
-}
-
-/// Like [`serve_secured`], with the commands and routes of other apps.
-///
-/// # Errors
-/// As [`serve`].
-pub async fn serve_with(
-    handle: Handle<Kv>,
+/// [`ServeError`] names the configuration field that caused the error.
+pub async fn serve<A: App + Sync>(
+    handle: Handle<A>,
     config: FrontConfig,
     security: FrontSecurity,
     modules: Vec<Module>,
-) -> Result<Serving, FrontError> {
+) -> Result<Serving, ServeError> {
+    let node: Arc<dyn Node> = Arc::new(handle);
+    let app = AppFronts::none(Arc::clone(&node));
+    start(node, &config, &security, modules, app).await
+}
+
+/// Like [`serve`], with the app's own routes and commands.
+#[doc(hidden)]
+pub async fn serve_app<A: App + Sync>(
+    handle: Handle<A>,
+    config: &FrontConfig,
+    security: &FrontSecurity,
+    modules: Vec<Module>,
+    app: AppFronts,
+) -> Result<Serving, ServeError> {
+    start(Arc::new(handle), config, security, modules, app).await
+}
+
+async fn start(
+    node: Arc<dyn Node>,
+    config: &FrontConfig,
+    security: &FrontSecurity,
+    modules: Vec<Module>,
+    AppFronts { routes, commands, serve_redis }: AppFronts,
+) -> Result<Serving, ServeError> {
     config.limits.check()?;
-    let namespace = config.redis.as_ref().map(|redis| find(&handle, &redis.namespace));
-    let namespace = namespace.transpose()?;
     let redis_socket = match &config.redis {
         Some(redis) => Some(bind("redis.listen", &redis.listen).await?),
         None => None,
@@ -138,67 +119,63 @@ pub async fn serve_with(
         Some(listen) => Some(bind("operate_listen", listen).await?),
         None => None,
     };
+    let shared = http::Shared { node: &node, config, security, app: &routes };
     let mut grpc_fronts = Vec::new();
     for module in &modules {
-        if let Some((listen, routes)) = &module.grpc {
-            let front =
-                http::Front::for_grpc(&handle, &config, &security, (module.name, routes.clone()));
+        if let Some((listen, services)) = &module.grpc {
+            let front = HttpFront::for_grpc(shared, module.name, services.clone());
             grpc_fronts.push((bind("grpc", listen).await?.0, front));
         }
     }
-    let mut serving = Serving::new(&config, modules);
-    for (listener, front) in grpc_fronts {
-        serving.serve_http(&handle, listener, front, [config.limits.connections_max, 0]);
+    let (mut serving, connections_max) = (Serving::new(config), config.limits.connections_max);
+    for (socket, front) in grpc_fronts {
+        serving.serve_http(&node, socket, front, [connections_max, 0]);
     }
-    if let Some(socket) = operate_socket {
-        serving.open_operate(&handle, (&config, &security), socket);
+    if let Some((socket, address)) = operate_socket {
+        let front = HttpFront::for_operators(shared, &modules);
+        serving.serve_http(&node, socket, front, [OPERATORS_MAX, 0]);
+        serving.operate = Some(address);
     }
-    if let (Some(redis), Some(socket), Some(namespace)) = (&config.redis, redis_socket, namespace) {
-        serving.open_redis(&handle, (&config, &security), redis, socket, namespace);
-    }
-    if let Some(socket) = http_socket {
-        serving.open_http(&handle, (&config, &security), socket);
-    }
-    let (fronts, max) = (serving.metrics.clone(), Some(config.limits.connections_max.into()));
-    handle.add_to_overview(move |overview| {
-        let used = fronts.iter().map(|front| front.connections()).max().unwrap_or(0);
-        overview.limits.push(Usage {
-            name: "Connections to one port".to_owned(),
-            is_bytes: false,
-            used,
-            max,
+    if let Some((socket, address)) = redis_socket {
+        let of_modules = modules.iter().map(|it| (it.name, &it.redis[..], it.pushes.as_ref()));
+        let front = Arc::new(RedisFront::new(config, security, address, commands, of_modules));
+        front.watch_for_suspensions();
+        let (metrics, limit) = (Arc::clone(&front.metrics), (redis::FULL, [connections_max, 0]));
+        serving.listen(&node, socket, metrics, limit, move |accepted| {
+            serve_redis(Arc::clone(&front), accepted);
         });
-    });
-    let shown = Shown(std::mem::take(&mut serving.metrics));
-    handle.register(|registry| registry.register_collector(Box::new(shown)));
-    let (admin, stopping) = (NamespaceAdmin::new(handle.clone()), handle.stopping());
-    handle.spawn(move || async move {
-        tokio::select! {
-            () = stopping => {}
-            never = admin.purge() => match never {},
-        }
-    });
-    serving.stop_with(&handle);
+        serving.redis = Some(address);
+    }
+    if let Some((socket, address)) = http_socket {
+        let front = HttpFront::for_clients(shared, serving.operate, &modules);
+        serving.serve_http(&node, socket, front, [connections_max, http::RESERVED_CONNECTIONS]);
+        serving.http = Some(address);
+    }
+    serving.modules = modules;
+    serving.export_metrics(&*node, connections_max);
+    serving.stop_with(&*node);
     Ok(serving)
 }
 
-fn find(handle: &Handle<Kv>, name: &str) -> Result<Namespace, UnknownNamespace> {
-    let unknown = || UnknownNamespace { name: name.to_owned() };
-    let find = |store: &Kv| store.namespaces().find(name);
-    find(handle.app()).or_else(|| find(&handle.current_app())).ok_or_else(unknown)
+/// Returns a listening socket and its address.
+async fn bind(field: &'static str, address: &str) -> Result<(TcpListener, SocketAddr), ServeError> {
+    let bound = async {
+        let socket = tokio::net::TcpListener::bind(address).await?.into_std()?;
+        let address = socket.local_addr()?;
+        Ok((socket, address))
+    };
+    let listen_error = |source| ServeError::Listen { field, address: address.to_owned(), source };
+    bound.await.map_err(listen_error)
 }
 
-/// A listening socket and its address.
-type Socket = (TcpListener, SocketAddr);
-
-async fn bind(field: &'static str, address: &str) -> Result<Socket, FrontError> {
-    let bound = async {
-        let listener = tokio::net::TcpListener::bind(address).await?.into_std()?;
-        let address = listener.local_addr()?;
-        Ok((listener, address))
-    };
-    let listen_error = |source| FrontError::Listen { field, address: address.to_owned(), source };
-    bound.await.map_err(listen_error)
+impl AppFronts {
+    /// Those of an app that has only modules.
+    fn none(node: Arc<dyn Node>) -> Self {
+        let serve_redis = Box::new(move |front, accepted| {
+            node.spawn(Box::new(move || Box::pin(module_session::serve(front, accepted))));
+        });
+        Self { routes: AppRoutes::none(), commands: module_session::commands(), serve_redis }
+    }
 }
 
 impl Serving {
@@ -214,7 +191,7 @@ impl Serving {
         self.http
     }
 
-    /// Where the port for orders listens, if there is one.
+    /// Where the port for admin operations listens, if there is one.
     #[must_use]
     pub fn operate(&self) -> Option<SocketAddr> {
         self.operate
@@ -227,126 +204,91 @@ impl Serving {
     pub async fn stop(self) {
         self.stop.send_replace(true);
         let drained = async {
-            for (places, count) in &self.places {
+            for (permits, count) in &self.permits {
                 // An error means that the semaphore is closed.
-                let _ = places.acquire_many(*count).await;
+                let _ = permits.acquire_many(*count).await;
             }
         };
         // Connections that outlast the grace period end with the node's threads.
         let _ = tokio::time::timeout(self.grace, drained).await;
     }
 
-    fn new(config: &FrontConfig, modules: Vec<Module>) -> Self {
+    fn new(config: &FrontConfig) -> Self {
         Self {
-            modules,
+            modules: Vec::new(),
             redis: None,
             http: None,
             operate: None,
             stop: watch::channel(false).0,
-            places: Vec::new(),
+            permits: Vec::new(),
             metrics: Vec::new(),
             stall_timeout: config.limits.stall_timeout(),
             grace: config.grace(),
         }
     }
 
-    fn open_redis(
-        &mut self,
-        handle: &Handle<Kv>,
-        (config, security): (&FrontConfig, &FrontSecurity),
-        redis: &RedisConfig,
-        (listener, address): Socket,
-        namespace: Namespace,
-    ) {
-        let metrics = Arc::new(resp::metrics(&self.modules));
-        let namespaces = handle.app().namespaces();
-        let bounds = (config.limits, config.grace());
-        let counted = Arc::clone(&metrics);
-        let front = resp::Front::new(redis, namespace, namespaces, bounds, address, counted);
-        let front = front.secured(security).extended(&self.modules);
-        front.watch();
-        let (front, node) = (Arc::new(front), handle.clone());
-        let places = [config.limits.connections_max, 0];
-        self.open(handle, listener, metrics, (resp::FULL, places), move |arrival| {
-            let (front, handle) = (Arc::clone(&front), node.clone());
-            node.spawn(move || front.serve(handle, arrival));
-        });
-        self.redis = Some(address);
-    }
-
-    fn open_http(
-        &mut self,
-        handle: &Handle<Kv>,
-        (config, security): (&FrontConfig, &FrontSecurity),
-        (listener, address): Socket,
-    ) {
-        let front = http::Front::for_clients(handle, config, security, self.operate, &self.modules);
-        self.serve_http(
-            handle,
-            listener,
-            front,
-            [config.limits.connections_max, http::KEPT_PLACES],
-        );
-        self.http = Some(address);
-    }
-
-    fn open_operate(
-        &mut self,
-        handle: &Handle<Kv>,
-        (config, security): (&FrontConfig, &FrontSecurity),
-        (listener, address): Socket,
-    ) {
-        let front = http::Front::for_operators(handle, config, security, &self.modules);
-        self.serve_http(handle, listener, front, [OPERATORS_MAX, 0]);
-        self.operate = Some(address);
-    }
-
     fn serve_http(
         &mut self,
-        handle: &Handle<Kv>,
-        listener: TcpListener,
-        front: http::Front,
-        places: [u32; 2],
+        node: &Arc<dyn Node>,
+        socket: TcpListener,
+        front: HttpFront,
+        permits: [u32; 2],
     ) {
-        let (metrics, front, node) = (front.metrics(), Arc::new(front), handle.clone());
-        self.open(handle, listener, metrics, (http::FULL, places), move |arrival| {
+        let (metrics, front, spawner) = (front.metrics(), Arc::new(front), Arc::clone(node));
+        self.listen(node, socket, metrics, (http::FULL, permits), move |accepted| {
             let front = Arc::clone(&front);
-            node.spawn(move || front.serve(arrival));
+            spawner.spawn(Box::new(move || Box::pin(front.serve(accepted))));
         });
     }
 
-    /// Accepts connections on one of the node's threads and passes each to `serve`. `places` has
-    /// the connection limit, and how many more are kept for probes. The rest are rejected with the
+    /// Accepts connections on one of the node's threads and passes each to `serve`. `permits` has
+    /// the connection limit, and how many more are reserved for probes. The rest are rejected with the
     /// response `full`.
-    fn open(
+    fn listen(
         &mut self,
-        handle: &Handle<Kv>,
-        listener: TcpListener,
+        node: &Arc<dyn Node>,
+        socket: TcpListener,
         metrics: Arc<Metrics>,
-        (full, places): (&'static [u8], [u32; 2]),
-        serve: impl Fn(Arrival) + Send + 'static,
+        (full, permits): (&'static [u8], [u32; 2]),
+        serve: impl Fn(Accepted) + Send + 'static,
     ) {
-        let [places, kept] = places.map(|count| {
-            let places = Arc::new(Semaphore::new(count as usize));
-            self.places.push((Arc::clone(&places), count));
-            places
+        let [permits, reserved] = permits.map(|count| {
+            let permits = Arc::new(Semaphore::new(count as usize));
+            self.permits.push((Arc::clone(&permits), count));
+            permits
         });
         self.metrics.push(Arc::clone(&metrics));
         let (stop, stall_timeout) = (self.stop.subscribe(), self.stall_timeout);
-        let door = Door { listener, places, kept, metrics, full, stop, stall_timeout };
-        handle.spawn(move || async move {
-            if let Err(error) = door.open(serve).await {
+        let listener = Listener { socket, permits, reserved, metrics, full, stop, stall_timeout };
+        let accept = async move || {
+            if let Err(error) = listener.accept(serve).await {
                 tracing::error!(%error, "cannot accept clients any more");
             }
-        });
+        };
+        node.spawn(Box::new(move || Box::pin(accept())));
+    }
+
+    /// Adds the fronts' counters to the node's metrics and to its overview.
+    fn export_metrics(&mut self, node: &dyn Node, connections_max: u32) {
+        let fronts = self.metrics.clone();
+        node.add_to_overview(Box::new(move |overview| {
+            overview.limits.push(Usage {
+                name: "Connections to one port".to_owned(),
+                is_bytes: false,
+                used: fronts.iter().map(|front| front.connections()).max().unwrap_or(0),
+                max: Some(connections_max.into()),
+            });
+        }));
+        node.register(Box::new(MetricsExport(std::mem::take(&mut self.metrics))));
     }
 
     /// Stops the fronts as soon as the node begins to stop.
-    fn stop_with(&self, handle: &Handle<Kv>) {
-        let (stop, stopping) = (self.stop.clone(), handle.stopping());
-        handle.spawn(move || async move {
+    fn stop_with(&self, node: &dyn Node) {
+        let (stop, stopping) = (self.stop.clone(), node.stopping());
+        let forward = async move {
             stopping.await;
             stop.send_replace(true);
-        });
+        };
+        node.spawn(Box::new(move || Box::pin(forward)));
     }
 }

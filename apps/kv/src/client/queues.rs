@@ -28,12 +28,12 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use futures::future::{join_all, try_join_all};
 use peer_ring::{Failure, Key};
+use peer_ring_fronts::class::Class;
 use thiserror::Error;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::{KvClient, TIMEOUT_MAX};
 use crate::app::{Action, Reply};
-use crate::class::Class;
 use crate::collection::{self, Call};
 use crate::keyspace::Sizes;
 use crate::namespace::Namespace;

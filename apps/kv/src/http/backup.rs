@@ -18,6 +18,7 @@ use axum::routing::{get, post};
 use axum::{Json, Router};
 use peer_ring::security::Rights;
 use peer_ring::{Failure, Key};
+use peer_ring_fronts::HttpError;
 use serde::Deserialize;
 
 use super::problem::Problem;
@@ -63,7 +64,7 @@ async fn namespaces(
     State(api): State<Arc<Api>>,
     path: PathParams<usize>,
 ) -> Result<Json<Vec<String>>, Problem> {
-    let Path(partition) = path.or(Err(Problem::NoSuchRoute))?;
+    let Path(partition) = path.or(Err(HttpError::UNKNOWN_ROUTE))?;
     Ok(Json(export::namespaces(&api.handle, start_of(&api, partition)?).await?))
 }
 
@@ -73,7 +74,7 @@ async fn page(
     path: PathParams<(usize, String, u64)>,
     uri: Uri,
 ) -> Result<Vec<u8>, Problem> {
-    let Path((partition, name, slot)) = path.or(Err(Problem::NoSuchRoute))?;
+    let Path((partition, name, slot)) = path.or(Err(HttpError::UNKNOWN_ROUTE))?;
     by.require(Rights::READ, &name)?;
     let namespace = Namespace::new(&name).or(Err(UnknownNamespace { name }))?;
     // A command of an earlier release would save such a name as a value.
@@ -92,7 +93,7 @@ async fn restore(
     body: Body,
 ) -> Result<Json<Restored>, Problem> {
     let Api { handle, limits, .. } = &*api;
-    let Path((name, keys)) = path.or(Err(Problem::NoSuchRoute))?;
+    let Path((name, keys)) = path.or(Err(HttpError::UNKNOWN_ROUTE))?;
     by.require(Rights::WRITE, &name)?;
     let namespace =
         handle.current_app().namespaces().find(&name).ok_or(UnknownNamespace { name })?;
@@ -122,5 +123,5 @@ fn problem(error: BackupError, failed: fn(Failure) -> Problem) -> Problem {
 /// The first position of a partition.
 pub(super) fn start_of(api: &Api, partition: usize) -> Result<Key, Problem> {
     let partitions = api.handle.view().ring.as_ref().ok_or(Failure::NotReady)?.partitions();
-    Ok(partitions.start(partitions.iter().nth(partition).ok_or(Problem::NoSuchRoute)?))
+    Ok(partitions.start(partitions.iter().nth(partition).ok_or(HttpError::UNKNOWN_ROUTE)?))
 }

@@ -17,6 +17,7 @@ use axum::routing::{get, post};
 use axum::{Json, Router};
 use peer_ring::Failure;
 use peer_ring::security::Rights;
+use peer_ring_fronts::HttpError;
 
 use super::backup::{PathParams, start_of};
 use super::problem::Problem;
@@ -44,7 +45,7 @@ async fn namespaces(
     State(api): State<Arc<Api>>,
     path: PathParams<usize>,
 ) -> Result<Json<Vec<String>>, Problem> {
-    let Path(partition) = path.or(Err(Problem::NoSuchRoute))?;
+    let Path(partition) = path.or(Err(HttpError::UNKNOWN_ROUTE))?;
     let start = start_of(&api, partition)?;
     check::probe(&api.handle, start).await.map_err(problem)?;
     Ok(Json(export::namespaces(&api.handle, start).await?))
@@ -55,7 +56,7 @@ async fn page(
     by: By,
     path: PathParams<(usize, String, u64)>,
 ) -> Result<Json<CheckedPage>, Problem> {
-    let Path((partition, name, slot)) = path.or(Err(Problem::NoSuchRoute))?;
+    let Path((partition, name, slot)) = path.or(Err(HttpError::UNKNOWN_ROUTE))?;
     by.require(Rights::READ, &name)?;
     let namespace = Namespace::new(&name).or(Err(UnknownNamespace { name }))?;
     let page = check::page(&api.handle, &namespace, start_of(&api, partition)?, slot).await;
@@ -69,7 +70,7 @@ async fn key(
     (headers, body): (HeaderMap, Body),
     repairs: bool,
 ) -> Result<Json<KeyStatus>, Problem> {
-    let Path(name) = path.or(Err(Problem::NoSuchRoute))?;
+    let Path(name) = path.or(Err(HttpError::UNKNOWN_ROUTE))?;
     by.require(if repairs { Rights::WRITE } else { Rights::READ }, &name)?;
     let namespace = Namespace::new(&name).or(Err(UnknownNamespace { name }))?;
     check_origin(&headers)?;

@@ -7,7 +7,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Json, Router};
-use peer_ring::admin::api::{ErrorBody, ErrorDetail};
+use peer_ring_fronts::HttpError;
 
 use super::problem::Problem;
 use crate::admin::{AdminError, NamespaceAdmin};
@@ -82,11 +82,6 @@ impl IntoResponse for AdminError {
             Self::Dropped(_) => (StatusCode::CONFLICT, "dropped"),
             Self::Flawed(_) => (StatusCode::BAD_REQUEST, "bad_request"),
         };
-        let error = ErrorDetail {
-            code: code.to_owned(),
-            message: self.to_string(),
-            may_have_happened: false,
-        };
-        (status, Json(ErrorBody { error })).into_response()
+        HttpError::new(status, code, self.to_string()).into_response()
     }
 }

@@ -1,11 +1,9 @@
 //! HTTP error responses.
 
-use axum::Json;
 use axum::http::{HeaderName, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use peer_ring::admin::api::OperatePort;
 use peer_ring_core::failure::Failure;
-use serde_json::{Value, json};
+use peer_ring_fronts::HttpError;
 
 use crate::change::Unmet;
 use crate::client::{QueueError, UnknownNamespace};
@@ -20,10 +18,8 @@ pub(super) enum Problem {
     NoSuchKey,
     /// There is no such namespace.
     NoSuchNamespace(UnknownNamespace),
-    /// There is no such route.
-    NoSuchRoute,
-    /// The route does not support this method.
-    NoSuchMethod,
+    /// One that any route may have.
+    Front(HttpError),
     /// The path has invalid percent-encoding.
     BadPath,
     /// A query parameter is unknown, repeated or invalid.
@@ -60,28 +56,6 @@ pub(super) enum Problem {
     },
     /// The write covers only part of a value.
     PartialWrite,
-    /// The write is a cross-origin request from a browser.
-    CrossOrigin,
-    /// The request names no user, or a wrong password.
-    NotLoggedIn,
-    /// The user lacks a right.
-    NoRight {
-        /// The user's name.
-        user: String,
-        /// The grant that would give the right.
-        grant: String,
-        /// Whether the client has logged in. If not, it is asked to.
-        has_password: bool,
-    },
-    /// Only another port takes orders.
-    OrdersElsewhere(OperatePort),
-    /// The order is meant for another node.
-    AnotherNode,
-    /// The body timed out or was truncated.
-    NoBody {
-        /// The body timeout.
-        timeout_ms: u128,
-    },
     /// The body of a restore is not a list of entries.
     BadBatch,
     /// The body of a check or a repair is malformed.
@@ -90,8 +64,6 @@ pub(super) enum Problem {
     OldOwner,
     /// The cluster failed during a batch, so some entries may have been written.
     BatchFailed(Failure),
-    /// The connection limit is reached.
-    TooManyConnections,
     /// The cluster could not execute the request.
     Failed(Failure),
 }
@@ -105,10 +77,9 @@ impl Problem {
     /// Whether this is a client error.
     pub(super) fn is_refusal(&self) -> bool {
         match self {
+            Self::Front(error) => error.status.is_client_error(),
             Self::NoSuchKey
             | Self::NoSuchNamespace(_)
-            | Self::NoSuchRoute
-            | Self::NoSuchMethod
             | Self::BadPath
             | Self::BadParameter { .. }
             | Self::KeyNamedTwice
@@ -120,40 +91,19 @@ impl Problem {
             | Self::BadRequestId { .. }
             | Self::ConditionalWrite { .. }
             | Self::PartialWrite
-            | Self::CrossOrigin
-            | Self::NotLoggedIn
-            | Self::NoRight { .. }
-            | Self::OrdersElsewhere(_)
-            | Self::AnotherNode
-            | Self::NoBody { .. }
             | Self::Failed(Failure::TooLarge { .. }) => true,
             Self::Rejected(rejection) => *rejection != Rejection::Behind,
             Self::Queue(error) => of_queue(error).0.is_client_error(),
-            Self::TooManyConnections
-            | Self::OfCollection(_)
-            | Self::OldOwner
-            | Self::BatchFailed(_)
-            | Self::Failed(_) => false,
-        }
-    }
-
-    /// The response body.
-    pub(super) fn json(&self) -> Value {
-        let error = json!({
-            "code": self.code(),
-            "message": self.message(),
-            "may_have_happened": self.may_have_happened(),
-        });
-        match self {
-            Self::OrdersElsewhere(port) => json!({ "error": error, "operate_port": port }),
-            _ => json!({ "error": error }),
+            Self::OfCollection(_) | Self::OldOwner | Self::BatchFailed(_) | Self::Failed(_) => {
+                false
+            }
         }
     }
 
     fn status(&self) -> StatusCode {
         match self {
-            Self::NoSuchKey | Self::NoSuchNamespace(_) | Self::NoSuchRoute => StatusCode::NOT_FOUND,
-            Self::NoSuchMethod => StatusCode::METHOD_NOT_ALLOWED,
+            Self::Front(error) => error.status,
+            Self::NoSuchKey | Self::NoSuchNamespace(_) => StatusCode::NOT_FOUND,
             Self::BadPath
             | Self::BadParameter { .. }
             | Self::KeyNamedTwice
@@ -162,13 +112,6 @@ impl Problem {
             | Self::BadKeyRequest
             | Self::BadRequestId { .. }
             | Self::PartialWrite => StatusCode::BAD_REQUEST,
-            Self::NotLoggedIn | Self::NoRight { has_password: false, .. } => {
-                StatusCode::UNAUTHORIZED
-            }
-            Self::CrossOrigin | Self::NoRight { .. } | Self::OrdersElsewhere(_) => {
-                StatusCode::FORBIDDEN
-            }
-            Self::AnotherNode => StatusCode::MISDIRECTED_REQUEST,
             Self::ConditionFailed | Self::Unmet(Unmet::Condition) => {
                 StatusCode::PRECONDITION_FAILED
             }
@@ -182,18 +125,15 @@ impl Problem {
             Self::Unmet(Unmet::IdReused) => StatusCode::UNPROCESSABLE_ENTITY,
             Self::Rejected(rejection) => rejected(*rejection).0,
             Self::ConditionalWrite { .. } => StatusCode::NOT_IMPLEMENTED,
-            Self::NoBody { .. } => StatusCode::REQUEST_TIMEOUT,
-            Self::TooManyConnections => StatusCode::SERVICE_UNAVAILABLE,
             Self::BatchFailed(failure) | Self::Failed(failure) => status(failure),
         }
     }
 
     fn code(&self) -> &'static str {
         match self {
+            Self::Front(error) => error.code,
             Self::NoSuchKey => "not_found",
             Self::NoSuchNamespace(_) => "unknown_namespace",
-            Self::NoSuchRoute => "unknown_route",
-            Self::NoSuchMethod => "unknown_method",
             Self::BadPath => "bad_path",
             Self::BadBatch => "bad_batch",
             Self::BadKeyRequest => "bad_key_request",
@@ -214,23 +154,15 @@ impl Problem {
             Self::BadRequestId { .. } => "bad_request_id",
             Self::ConditionalWrite { .. } => "conditional_write",
             Self::PartialWrite => "partial_write",
-            Self::CrossOrigin => "cross_origin",
-            Self::NotLoggedIn => "not_logged_in",
-            Self::NoRight { .. } => "no_right",
-            Self::OrdersElsewhere(_) => "operate_port",
-            Self::AnotherNode => "another_node",
-            Self::NoBody { .. } => "no_body",
-            Self::TooManyConnections => "too_many_connections",
             Self::BatchFailed(failure) | Self::Failed(failure) => failure.code(),
         }
     }
 
-    pub(super) fn message(&self) -> String {
+    fn message(&self) -> String {
         match self {
+            Self::Front(error) => error.message.to_string(),
             Self::NoSuchKey => "there is no such key".to_owned(),
             Self::NoSuchNamespace(unknown) => unknown.to_string(),
-            Self::NoSuchRoute => "there is no such route".to_owned(),
-            Self::NoSuchMethod => "this route does not support this method".to_owned(),
             Self::BadBatch => "nothing was written: the body is not a list of entries".to_owned(),
             Self::BadKeyRequest => "the body must be JSON, with a key in Base64 and perhaps a cursor".to_owned(),
             Self::OldOwner => "a node of this cluster runs a release that cannot check collections; upgrade all nodes first".to_owned(),
@@ -260,33 +192,19 @@ impl Problem {
                 "nothing was written: a value is written as a whole, without Content-Range"
                     .to_owned()
             }
-            Self::CrossOrigin => {
-                "nothing was done: the request comes from a page of another site".to_owned()
-            }
-            Self::NotLoggedIn => "the user or the password is missing or wrong".to_owned(),
-            Self::NoRight { user, grant, .. } => format!("the user {user} lacks the right {grant}"),
-            Self::OrdersElsewhere(OperatePort { address, .. }) => {
-                format!("nothing was done: this node takes orders only at {address}")
-            }
-            Self::AnotherNode => "nothing was done: the order is meant for another node".to_owned(),
-            Self::NoBody { timeout_ms } => {
-                format!("the request body was incomplete, or did not arrive within {timeout_ms} ms")
-            }
-            Self::TooManyConnections => "max number of clients reached".to_owned(),
             Self::BatchFailed(failure) | Self::Failed(failure) => failure.to_string(),
         }
     }
 
     fn may_have_happened(&self) -> bool {
         match self {
+            Self::Front(error) => error.may_have_happened,
             Self::BatchFailed(_) | Self::OfCollection(_) | Self::OldOwner => true,
             Self::Queue(error) => error.may_have_happened(),
             Self::Failed(failure) => failure.may_have_happened(),
             Self::NoSuchKey
             | Self::Rejected(_)
             | Self::NoSuchNamespace(_)
-            | Self::NoSuchRoute
-            | Self::NoSuchMethod
             | Self::BadPath
             | Self::BadParameter { .. }
             | Self::KeyNamedTwice
@@ -297,14 +215,7 @@ impl Problem {
             | Self::Unmet(_)
             | Self::BadRequestId { .. }
             | Self::ConditionalWrite { .. }
-            | Self::PartialWrite
-            | Self::CrossOrigin
-            | Self::NotLoggedIn
-            | Self::NoRight { .. }
-            | Self::OrdersElsewhere(_)
-            | Self::AnotherNode
-            | Self::NoBody { .. }
-            | Self::TooManyConnections => false,
+            | Self::PartialWrite => false,
         }
     }
 }
@@ -380,6 +291,12 @@ fn status(failure: &Failure) -> StatusCode {
     }
 }
 
+impl From<HttpError> for Problem {
+    fn from(error: HttpError) -> Self {
+        Self::Front(error)
+    }
+}
+
 impl From<Unserved> for Problem {
     fn from(unserved: Unserved) -> Self {
         match unserved {
@@ -403,11 +320,9 @@ impl From<UnknownNamespace> for Problem {
 
 impl IntoResponse for Problem {
     fn into_response(self) -> Response {
-        let mut response = (self.status(), Json(self.json())).into_response();
-        if response.status() == StatusCode::UNAUTHORIZED {
-            let challenge = axum::http::HeaderValue::from_static("Basic realm=\"peer-ring\"");
-            response.headers_mut().insert(header::WWW_AUTHENTICATE, challenge);
-        }
+        let mut error = HttpError::new(self.status(), self.code(), self.message());
+        error.may_have_happened = self.may_have_happened();
+        let mut response = error.into_response();
         let passes = [Failure::Overloaded, Failure::NotReady].map(Self::Failed).contains(&self);
         if passes {
             let soon = axum::http::HeaderValue::from_static("1");

@@ -13,15 +13,15 @@ use axum::{Extension, Json, Router};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
 use peer_ring::security::Rights;
+use peer_ring_fronts::budget::Share;
+use peer_ring_fronts::http::Stop;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use tokio::sync::watch;
 
 use super::problem::Problem;
 use super::routes::{Api, By, Route, check_origin, declared_bytes};
 use crate::client::{KvClient, Queue, Receive};
-use crate::fronts::budget::Share;
 use crate::queue::{
     self, BATCH_MAX, BODY_BYTES_MAX, DEFAULT_GROUP, Delivery, Message, Origin, Receipt, Verdict,
 };
@@ -32,10 +32,6 @@ pub(super) const PREFIX: &str = "/v1/queues/";
 const WAIT_MS_MAX: u64 = 60_000;
 /// The largest request. Its bodies may be escaped or in base64.
 const REQUEST_BYTES_MAX: u64 = 3 * BODY_BYTES_MAX as u64;
-
-/// Tells a request that waits when the front stops.
-#[derive(Clone)]
-pub(super) struct Stop(pub watch::Receiver<bool>);
 
 /// A namespace and a queue.
 type Names = Result<Path<(String, String)>, PathRejection>;

@@ -17,10 +17,13 @@ use peer_ring::admin::is_cross_origin;
 use peer_ring::security::Rights;
 use peer_ring_core::failure::{Failure, SizeOf};
 use peer_ring_core::record::Version;
+use peer_ring_fronts::budget::{Budget, NoRoom, Share};
+use peer_ring_fronts::class::{Class, Outcome};
+use peer_ring_fronts::metrics::{CountedCommand, Metrics};
+use peer_ring_fronts::{HttpError, Limits, Requester};
 use serde_json::json;
 
 use super::change::{self, Guards};
-use super::guard::Requester;
 use super::levels::{self, BEHIND, Verb};
 use super::problem::Problem;
 use super::query::{KEYS, Query};
@@ -31,9 +34,6 @@ use crate::change::{Change, Edit, Shown, Tag, Unmet};
 use crate::client::{KvClient, Written};
 use crate::collection::MARK;
 use crate::cursor::Cursor;
-use crate::fronts::budget::{Budget, NoRoom, Share};
-use crate::fronts::config::Limits;
-use crate::fronts::metrics::{Class, Metrics, Named, Outcome};
 use crate::rejection::Rejection;
 
 /// The state that the handlers share.
@@ -65,7 +65,7 @@ pub(super) enum Route {
 }
 
 /// The routes' names in the metrics.
-pub(super) fn counted() -> Vec<Named> {
+pub(super) fn counted() -> Vec<CountedCommand> {
     vec![
         ("get", Class::Read),
         ("put", Class::Write),
@@ -92,13 +92,6 @@ pub(super) fn router(api: Api) -> Router {
         .with_state(Arc::new(api))
 }
 
-/// Adds JSON errors for unknown routes and methods.
-pub(super) fn with_fallbacks(router: Router) -> Router {
-    router
-        .fallback(|| async { Problem::NoSuchRoute })
-        .method_not_allowed_fallback(|| async { Problem::NoSuchMethod })
-}
-
 /// Handles a path that ends with the namespace: lists the keys, unless the query names a key to
 /// read.
 async fn list_or_read(api: State<Arc<Api>>, by: By, uri: Uri, headers: HeaderMap) -> Response {
@@ -115,7 +108,7 @@ async fn delete_named(api: State<Arc<Api>>, by: By, uri: Uri, headers: HeaderMap
 
 /// The response to a write that targets a whole namespace.
 fn only_to_be_read() -> Response {
-    ([(header::ALLOW, "GET,HEAD")], Problem::NoSuchMethod).into_response()
+    ([(header::ALLOW, "GET,HEAD")], HttpError::UNKNOWN_METHOD).into_response()
 }
 
 async fn read(State(api): State<Arc<Api>>, by: By, uri: Uri, asked: HeaderMap) -> Response {
@@ -180,7 +173,8 @@ async fn write(State(api): State<Arc<Api>>, by: By, request: Request) -> Respons
 async fn post(State(api): State<Arc<Api>>, by: By, request: Request) -> Response {
     let (parts, body) = request.into_parts();
     let Some(uri) = without_suffix(&parts.uri, change::SUFFIX) else {
-        return ([(header::ALLOW, "GET,HEAD,PUT,DELETE")], Problem::NoSuchMethod).into_response();
+        return ([(header::ALLOW, "GET,HEAD,PUT,DELETE")], HttpError::UNKNOWN_METHOD)
+            .into_response();
     };
     let declared = declared_bytes(&parts.headers).or(body.is_end_stream().then_some(0));
     api.answer(Route::Change, declared.unwrap_or(0), async {
@@ -310,16 +304,14 @@ impl Api {
             Ok(Ok(value)) => Ok((value, share)),
             // The body is cut off one byte past the limit.
             Ok(Err(_)) if declared.is_none() => Err(too_large(bytes_max + 1).into()),
-            Ok(Err(_)) | Err(_) => {
-                Err(Problem::NoBody { timeout_ms: self.body_timeout.as_millis() })
-            }
+            Ok(Err(_)) | Err(_) => Err(HttpError::no_body(self.body_timeout).into()),
         }
     }
 }
 
 /// Rejects a cross-origin write from a browser.
 pub(super) fn check_origin(headers: &HeaderMap) -> Result<(), Problem> {
-    if is_cross_origin(headers) { Err(Problem::CrossOrigin) } else { Ok(()) }
+    if is_cross_origin(headers) { Err(HttpError::CROSS_ORIGIN.into()) } else { Ok(()) }
 }
 
 /// Converts a byte count that is known to fit in memory.

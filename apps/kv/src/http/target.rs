@@ -8,6 +8,7 @@
 use axum::http::{HeaderMap, Uri};
 use bytes::Bytes;
 use peer_ring::admin::{parameter, percent_decoded, query_decoded};
+use peer_ring_fronts::HttpError;
 
 use super::problem::Problem;
 
@@ -35,7 +36,7 @@ pub(super) struct Target {
 impl Target {
     /// Parses the target of a request to a key-value route.
     pub(super) fn read(uri: &Uri, headers: &HeaderMap) -> Result<Self, Problem> {
-        let rest = uri.path().strip_prefix(PREFIX).ok_or(Problem::NoSuchRoute)?;
+        let rest = uri.path().strip_prefix(PREFIX).ok_or(HttpError::UNKNOWN_ROUTE)?;
         let (namespace, key) = rest.split_once('/').unwrap_or((rest, ""));
         let namespace = percent_decoded(namespace).ok_or(Problem::BadPath)?;
         let namespace = String::from_utf8(namespace).map_err(|_| Problem::BadPath)?;
@@ -55,13 +56,6 @@ pub(super) fn without_suffix(uri: &Uri, suffix: &str) -> Option<Uri> {
     let path = uri.path().strip_suffix(suffix)?;
     let has_key = path.strip_prefix(PREFIX)?.contains('/') || names_key(uri);
     format!("{path}?{}", uri.query().unwrap_or_default()).parse().ok().filter(|_| has_key)
-}
-
-/// Whether a path belongs to the key-value store.
-pub(super) fn is_about_keys(uri: &Uri) -> bool {
-    [PREFIX, "/v1/backup/", "/v1/check/", "/v1/restore/", super::queues::PREFIX]
-        .iter()
-        .any(|prefix| uri.path().starts_with(prefix))
 }
 
 /// Whether the query specifies a key or its location.

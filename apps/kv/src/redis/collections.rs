@@ -23,12 +23,12 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use stream_rules::StreamRules;
 
-use crate::class::Class;
 use crate::collection::{Collection, Kind, Store};
 use crate::redis::command::{CommandGroup, Name};
-use crate::redis::parse::Arguments;
 use crate::redis::times::integer;
 use crate::redis::{CommandError, Value};
+use peer_ring_fronts::class::Class;
+use peer_ring_fronts::resp::arguments::Arguments;
 
 type Result<T = Value> = std::result::Result<T, CommandError>;
 

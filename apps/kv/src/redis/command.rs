@@ -5,141 +5,9 @@ mod list;
 pub(crate) use list::{ALL, Name};
 use list::{ROWS, find_upper};
 
-use crate::class::Class;
-use crate::redis::collections::blocking::stream_keys;
-use crate::redis::parse::Arguments;
-use crate::redis::times::integer;
+pub(crate) use peer_ring_fronts::resp::spec::{CommandGroup, CommandSpec, KeyPositions};
 
-/// The metadata that `COMMAND` reports for a command.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct CommandSpec {
-    /// Its name in lower case, as Redis writes it in errors.
-    pub name: &'static str,
-    /// The number of arguments, including the name. A negative arity is a minimum.
-    pub arity: i8,
-    /// The kind of work that the command causes in the cluster.
-    pub class: Class,
-    /// Which of its arguments are keys.
-    pub keys: KeyPositions,
-    /// The Redis version that introduced the command.
-    pub since: &'static str,
-    /// The command's group.
-    pub group: CommandGroup,
-    /// What it does, in a sentence.
-    pub summary: &'static str,
-    /// Redis's flags besides `write` and `readonly`, if it is a command on collections.
-    pub flags: &'static [&'static str],
-}
-
-/// Which arguments of a command are keys.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum KeyPositions {
-    /// None.
-    None,
-    /// The first one.
-    First,
-    /// The second one, after a subcommand.
-    Second,
-    /// The first two.
-    Two,
-    /// As many after the second one as that says.
-    Counted,
-    /// As many after the first one as that says.
-    CountedFirst,
-    /// The first one, and as many after the second one as that says.
-    FirstAndCounted,
-    /// The first half of those after `STREAMS`.
-    Streams,
-    /// All but the last.
-    AllButLast,
-    /// All of them.
-    All,
-    /// Every second argument, starting with the first.
-    Pairs,
-}
-
-impl KeyPositions {
-    /// The indices of the keys among `words`, whose number their command takes.
-    #[inline]
-    pub(crate) fn of<A: Arguments + ?Sized>(
-        self,
-        words: &A,
-    ) -> impl Iterator<Item = usize> + use<A> {
-        let count = words.count();
-        let counted = |at: usize| {
-            let keys = integer(words.word(at)).ok().and_then(|it| usize::try_from(it).ok());
-            at + 1..at + 1 + keys.filter(|keys| *keys < count - at).unwrap_or(0)
-        };
-        let (range, step) = match self {
-            Self::None => (0..0, 1),
-            Self::First => (1..2, 1),
-            Self::Second => (2..count.min(3), 1),
-            Self::Two => (1..3, 1),
-            Self::Counted | Self::FirstAndCounted => (counted(2), 1),
-            Self::CountedFirst => (counted(1), 1),
-            Self::Streams => (stream_keys(words), 1),
-            Self::AllButLast => (1..count - 1, 1),
-            Self::All => (1..count, 1),
-            Self::Pairs => (1..count, 2),
-        };
-        (self == Self::FirstAndCounted).then_some(1).into_iter().chain(range.step_by(step))
-    }
-}
-
-/// Redis's command groups.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum CommandGroup {
-    /// Bits of values.
-    Bitmap,
-    /// Scripts.
-    Scripting,
-    /// The connection.
-    Connection,
-    /// Keys, whatever their values are.
-    Generic,
-    /// The server.
-    Server,
-    /// Values.
-    String,
-    /// Transactions.
-    Transactions,
-    /// Lists.
-    List,
-    /// Hashes.
-    Hash,
-    /// Sets.
-    Set,
-    /// Sorted sets.
-    SortedSet,
-    /// Streams.
-    Stream,
-}
-
-impl CommandGroup {
-    /// Its name.
-    pub(crate) fn as_str(self) -> &'static str {
-        match self {
-            Self::Bitmap => "bitmap",
-            Self::Scripting => "scripting",
-            Self::Connection => "connection",
-            Self::Generic => "generic",
-            Self::Server => "server",
-            Self::String => "string",
-            Self::Transactions => "transactions",
-            Self::List => "list",
-            Self::Hash => "hash",
-            Self::Set => "set",
-            Self::SortedSet => "sorted-set",
-            Self::Stream => "stream",
-        }
-    }
-
-    /// Whether its commands are about collections.
-    #[inline]
-    pub(crate) fn is_of_collections(self) -> bool {
-        matches!(self, Self::List | Self::Hash | Self::Set | Self::SortedSet | Self::Stream)
-    }
-}
+use peer_ring_fronts::resp::flags::Flags;
 
 /// The longest name, in bytes.
 const NAME_BYTES_MAX: usize = 16;
@@ -173,15 +41,13 @@ impl Name {
     /// Whether a consumer needs it to empty a collection, so that it must work when memory is short.
     pub(crate) fn drains(self) -> bool {
         matches!(self, Self::Lmove | Self::Blmove | Self::Rpoplpush | Self::Brpoplpush)
-            || !self.row().flags.contains(&"denyoom") && self != Self::Xgroup
+            || !self.row().flags.has(Flags::DENYOOM) && self != Self::Xgroup
     }
 
     /// Whether the command accepts `count` arguments, including its name.
     #[inline]
     pub(crate) fn takes(self, count: usize) -> bool {
-        let arity = self.row().arity;
-        let wanted = usize::from(arity.unsigned_abs());
-        if arity < 0 { count >= wanted } else { count == wanted }
+        self.row().takes(count)
     }
 }
 

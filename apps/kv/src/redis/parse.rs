@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use peer_ring_core::actor::Wall;
+use peer_ring_fronts::resp::arguments::Arguments;
 
 use crate::app::Expiry;
 use crate::redis::command::Name;
@@ -9,8 +10,6 @@ use crate::redis::times::{Unit, integer};
 use crate::redis::{Call, CommandError, ExpireIf, KeyOp, Op, Query, SetOp, Value, Words};
 use crate::ttl::PAST;
 
-/// The maximum length of an argument that is quoted in an error.
-const QUOTED_BYTES_MAX: usize = 128;
 /// Redis's limit on the offset of a bit.
 const BITS_MAX: u64 = 1 << 32;
 
@@ -20,44 +19,6 @@ const TIME_OPTIONS: [(&str, Unit); 4] = [
     ("EXAT", Unit::AtSeconds),
     ("PXAT", Unit::AtMillis),
 ];
-
-/// The words of a command, beginning with its name.
-pub(crate) trait Arguments {
-    fn count(&self) -> usize;
-
-    /// The word at `index`, which must exist.
-    fn word(&self, index: usize) -> &[u8];
-
-    /// The same, to be kept.
-    fn kept(&self, index: usize) -> Bytes;
-
-    fn is(&self, index: usize, option: &str) -> bool {
-        self.word(index).eq_ignore_ascii_case(option.as_bytes())
-    }
-
-    fn all(&self, indices: std::ops::Range<usize>) -> Vec<Bytes> {
-        indices.map(|index| self.kept(index)).collect()
-    }
-
-    fn quoted(&self, index: usize) -> String {
-        let word = self.word(index);
-        String::from_utf8_lossy(&word[..word.len().min(QUOTED_BYTES_MAX)]).into_owned()
-    }
-}
-
-impl Arguments for [Bytes] {
-    fn count(&self) -> usize {
-        self.len()
-    }
-
-    fn word(&self, index: usize) -> &[u8] {
-        &self[index]
-    }
-
-    fn kept(&self, index: usize) -> Bytes {
-        self[index].clone()
-    }
-}
 
 /// Parses a command whose number of words `name` takes. `None` if it is a script, or needs a
 /// connection or the whole cluster.

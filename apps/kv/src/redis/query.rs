@@ -94,6 +94,11 @@ impl Query {
     }
 }
 
+/// A string that was found; null for nothing, and for a collection.
+pub(crate) fn string(found: Option<Found>) -> Value {
+    found.filter(|found| found.kind().is_none()).map(|found| found.value).into()
+}
+
 /// How Redis keeps a large collection of this kind.
 fn encoding(kind: Kind) -> &'static str {
     match kind {

@@ -100,7 +100,7 @@ impl<'a, 'r> Runner<'_, 'a, 'r> {
             Op::Values(keys) => {
                 let (mut values, mut left) = (Vec::new(), room);
                 for key in keys {
-                    let value = Value::of(self.keys.get(&key));
+                    let value = query::string(self.keys.get(&key));
                     left = left.checked_sub(value.bytes()).ok_or(too_large.clone())?;
                     values.push(value);
                 }
@@ -216,9 +216,9 @@ impl<'a, 'r> Runner<'_, 'a, 'r> {
             KeyOp::Persist => self.expire(key, found.filter(|it| it.expires.is_some()), None)?,
             KeyOp::GetAndExpire(at) => {
                 self.expire(key, found.clone().filter(|found| found.expires != at), at)?;
-                Value::of(found)
+                query::string(found)
             }
-            KeyOp::GetAndDelete => Value::of(self.take(key)?),
+            KeyOp::GetAndDelete => query::string(self.take(key)?),
         })
     }
 
@@ -234,7 +234,7 @@ impl<'a, 'r> Runner<'_, 'a, 'r> {
             )?;
         }
         Ok(match (set.gets, is_allowed) {
-            (true, _) => Value::of(found),
+            (true, _) => query::string(found),
             (false, true) => Value::OK,
             (false, false) => Value::Null,
         })

@@ -1,6 +1,7 @@
 //! Times in commands and replies, computed as Redis computes them.
 
 use peer_ring_core::actor::Wall;
+use peer_ring_fronts::resp::arguments;
 use serde::{Deserialize, Serialize};
 
 use crate::app::Expiry;
@@ -19,16 +20,10 @@ pub(crate) enum Unit {
     AtMillis,
 }
 
-/// Parses an integer as Redis does: no spaces, plus sign or leading zeros.
+/// Parses an integer as Redis does.
+#[inline]
 pub(crate) fn integer(bytes: &[u8]) -> Result<i64, CommandError> {
-    let digits = bytes.strip_prefix(b"-").unwrap_or(bytes);
-    let is_plain = match digits {
-        [] => false,
-        [b'0'] => digits.len() == bytes.len(),
-        [first, ..] => *first != b'0' && digits.iter().all(u8::is_ascii_digit),
-    };
-    let text = std::str::from_utf8(bytes).ok().filter(|_| is_plain);
-    text.and_then(|text| text.parse().ok()).ok_or(CommandError::NotAnInteger)
+    arguments::integer(bytes).map_err(|_| CommandError::NotAnInteger)
 }
 
 impl Unit {

@@ -1,17 +1,15 @@
 //! `ACL`: shows the users. Only their file changes them.
 
 use peer_ring::security::{Rights, User};
+use peer_ring_fronts::redis::catalogue::{CATEGORIES, commands_in};
+use peer_ring_fronts::redis::clients::RegisteredClient;
+use peer_ring_fronts::redis::front::RedisFront;
+use peer_ring_fronts::redis::help::{Usage, write_help};
+use peer_ring_fronts::resp::arguments::quoted;
+use peer_ring_fronts::resp::refusal::Refusal;
+use peer_ring_fronts::{Request, Writer};
 
-use super::Front;
-use super::catalogue::{CATEGORIES, commands_in};
-use super::clients::RegisteredClient;
-use super::help::{Usage, say_help};
-use super::refusal::{RequestRefusal, text};
-use super::reply::Writer;
-use super::request::Request;
-
-/// The maximum length of client input quoted in an error.
-const REPEATED_BYTES_MAX: usize = 128;
+use super::refusal::RequestRefusal;
 
 const HELP: [Usage; 5] = [
     ("CAT [category]", "The categories of commands, or the commands in one."),
@@ -25,29 +23,29 @@ const HELP: [Usage; 5] = [
 ///
 /// # Errors
 /// [`RequestRefusal`] if the request is rejected. No reply has been written.
-pub(super) fn say_acl(
+pub(super) fn write_acl(
     request: &Request,
     client: &RegisteredClient,
-    front: &Front,
+    front: &RedisFront,
     writer: &mut Writer<'_>,
 ) -> Result<(), RequestRefusal> {
     let (given, users) = (request.get(1).unwrap_or_default(), front.users.current());
-    let wrong_arity = |command| Err(RequestRefusal::WrongArity { command });
+    let wrong_arity = |command| Err(Refusal::WrongArity { command }.into());
     match (&given.to_ascii_uppercase()[..], request.count()) {
         (b"WHOAMI", 2) => writer.bulk(client.user().as_bytes()),
-        (b"USERS", 2) => say_all(users.iter().map(User::name), writer),
-        (b"LIST", 2) => say_all(users.iter().map(|it| rules(it, front.namespace.name())), writer),
-        (b"CAT", 2) => say_all(CATEGORIES.iter().map(|it| &it[1..]), writer),
+        (b"USERS", 2) => write_all(users.iter().map(User::name), writer),
+        (b"LIST", 2) => write_all(users.iter().map(|it| rules(it, front.namespace.name())), writer),
+        (b"CAT", 2) => write_all(CATEGORIES.iter().map(|it| &it[1..]), writer),
         (b"CAT", 3) => {
             let category = request.get(2).unwrap_or_default();
-            let commands = commands_in(category);
+            let commands = commands_in(category, &front.commands);
             if commands.is_empty() {
-                let given = text(category, REPEATED_BYTES_MAX);
+                let given = quoted(category);
                 return Err(RequestRefusal::UnknownCategory { given });
             }
-            say_all(commands.iter().map(|name| name.row().name), writer);
+            write_all(commands.iter().map(|spec| spec.name), writer);
         }
-        (b"HELP", _) => say_help(request, "acl|help", &HELP, writer)?,
+        (b"HELP", _) => write_help(request, "acl|help", &HELP, writer)?,
         (b"WHOAMI", _) => return wrong_arity("acl|whoami"),
         (b"USERS", _) => return wrong_arity("acl|users"),
         (b"LIST", _) => return wrong_arity("acl|list"),
@@ -56,14 +54,14 @@ pub(super) fn say_acl(
             return Err(RequestRefusal::UsersAreFixed);
         }
         _ => {
-            let given = text(given, REPEATED_BYTES_MAX);
-            return Err(RequestRefusal::UnknownSubcommand { command: "ACL", given });
+            let given = quoted(given);
+            return Err(Refusal::UnknownSubcommand { command: "ACL", given }.into());
         }
     }
     Ok(())
 }
 
-fn say_all(texts: impl Iterator<Item = impl AsRef<str>>, writer: &mut Writer<'_>) {
+fn write_all(texts: impl Iterator<Item = impl AsRef<str>>, writer: &mut Writer<'_>) {
     let texts: Vec<_> = texts.collect();
     writer.array(texts.len());
     texts.iter().for_each(|text| writer.bulk(text.as_ref().as_bytes()));

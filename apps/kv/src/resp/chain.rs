@@ -9,13 +9,14 @@
 use bytes::Bytes;
 use peer_ring_core::actor::Wall;
 use peer_ring_core::failure::Failure;
+use peer_ring_fronts::Writer;
+use peer_ring_fronts::class::Outcome;
+use peer_ring_fronts::resp::failure::fail;
 
 use super::node::NodeRequests;
-use super::reply::Writer;
-use super::reply_format::{StoreResult, fail, say_reply, say_value};
+use super::reply_format::{StoreResult, write_reply, write_value};
 use crate::app::{Action, Expiry, Found, Reply};
 use crate::change::{Change, Edit, Shown};
-use crate::class::Outcome;
 use crate::collection::CollectionError;
 use crate::redis::{CommandError, ExpireIf, KeyOp, Op, SetOp};
 use crate::ttl::PAST;
@@ -91,8 +92,8 @@ impl Chain {
         self.step = match (step, answer) {
             (_, Err(failure)) => ChainStep::Known(Err(failure)),
             (ChainStep::Reading, Ok(Reply::Value(found))) => self.follow(found, requests),
-            (ChainStep::Writing(says), Ok(Reply::Done { .. } | Reply::Changed(_))) => {
-                ChainStep::Known(Ok(says))
+            (ChainStep::Writing(reply), Ok(Reply::Done { .. } | Reply::Changed(_))) => {
+                ChainStep::Known(Ok(reply))
             }
             (_, Ok(_)) => ChainStep::Known(Err(Failure::BadCommand)),
         };
@@ -114,13 +115,13 @@ impl Chain {
     }
 
     /// Writes the reply.
-    pub(super) fn say(&self, writer: &mut Writer<'_>) -> Outcome {
+    pub(super) fn write(&self, writer: &mut Writer<'_>) -> Outcome {
         match &self.step {
             ChainStep::Known(Ok(StepReply::Number(number))) => writer.integer(*number),
-            ChainStep::Known(Ok(StepReply::Value(value))) => say_value(value.as_deref(), writer),
+            ChainStep::Known(Ok(StepReply::Value(value))) => write_value(value.as_deref(), writer),
             ChainStep::Known(Ok(StepReply::Ok)) => writer.simple("OK"),
             ChainStep::Known(Ok(StepReply::WrongType)) => {
-                return say_reply(&CommandError::from(CollectionError::WrongType).into(), writer);
+                return write_reply(&CommandError::from(CollectionError::WrongType).into(), writer);
             }
             ChainStep::Known(Err(failure)) => return fail(failure, writer),
             ChainStep::Reading | ChainStep::Writing(_) => unreachable!("said before it was known"),
@@ -130,7 +131,7 @@ impl Chain {
 
     fn follow(&mut self, found: Option<Found>, requests: &mut NodeRequests<'_>) -> ChainStep {
         let expires = found.as_ref().and_then(|found| found.expires);
-        let (expires, says) = match (&self.then, found.as_ref()) {
+        let (expires, reply) = match (&self.then, found.as_ref()) {
             (SecondStep::Replace { value, fresh }, _) => {
                 let expires = if found.is_some() { expires } else { *fresh };
                 let action = Action::Put { key: self.key.clone(), value: value.clone(), expires };
@@ -167,6 +168,6 @@ impl Chain {
             }
             None => {}
         }
-        ChainStep::Writing(says)
+        ChainStep::Writing(reply)
     }
 }

@@ -9,14 +9,16 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 use peer_ring_core::failure::Failure;
+use peer_ring_fronts::Writer;
+use peer_ring_fronts::class::Outcome;
+use peer_ring_fronts::resp::failure;
+use peer_ring_fronts::resp::failure::fail;
 
 use super::node::NodeRequests;
 use super::parse::ParseContext;
-use super::refusal::{self, RequestRefusal};
-use super::reply::Writer;
-use super::reply_format::{StoreResult, fail};
+use super::refusal::RequestRefusal;
+use super::reply_format::StoreResult;
 use crate::app::{Action, Reply};
-use crate::class::Outcome;
 use crate::redis::{
     CommandError, KeyOp, Op, Program, Query, TRANSACTION, Value, Watched, position,
 };
@@ -155,7 +157,7 @@ impl Exec {
         self.held_bytes
     }
 
-    pub(super) fn say(self, writer: &mut Writer<'_>) -> Outcome {
+    pub(super) fn write(self, writer: &mut Writer<'_>) -> Outcome {
         match &self.end {
             None => {
                 self.effects.into_iter().for_each(|effect| effect());
@@ -167,7 +169,7 @@ impl Exec {
             Some(End::Failed(failure)) if self.replies.is_empty() => return fail(failure, writer),
             Some(End::Failed(failure)) => {
                 writer
-                    .error(refusal::code(failure), format_args!("{failure}; {}", self.progress()));
+                    .error(failure::code(failure), format_args!("{failure}; {}", self.progress()));
                 return Outcome::Failed;
             }
             Some(End::Aborted(why)) => {

@@ -5,7 +5,7 @@
 //! the maximum value size and falls as smaller replies arrive. Requests that do not fit stay unread
 //! in the socket.
 
-use crate::limits::Limits;
+use peer_ring_fronts::Limits;
 
 /// The work in flight on one connection.
 #[derive(Clone, Debug)]

@@ -7,16 +7,16 @@
 
 use bytes::Bytes;
 use peer_ring_core::failure::Failure;
+use peer_ring_fronts::class::Outcome;
+use peer_ring_fronts::resp::arguments::Arguments;
+use peer_ring_fronts::resp::failure;
+use peer_ring_fronts::{Request, Writer};
 
 use super::node::NodeRequests;
-use super::refusal::{self, RequestRefusal};
-use super::reply::Writer;
-use super::reply_format::{StoreResult, say_value};
-use super::request::Request;
+use super::refusal::RequestRefusal;
+use super::reply_format::{StoreResult, write_value};
 use crate::app::{Action, Expiry, Reply};
-use crate::class::Outcome;
 use crate::collection::entries::decode;
-use crate::redis::parse::Arguments;
 use crate::redis::{Program, Value, WatchedState};
 
 /// A multi-key request.
@@ -157,9 +157,9 @@ impl Gather {
     }
 
     /// Writes the reply.
-    pub(super) fn say(&self, writer: &mut Writer<'_>) -> Outcome {
+    pub(super) fn write(&self, writer: &mut Writer<'_>) -> Outcome {
         match &self.problem {
-            Some(GatherError::Failed(failure)) => return self.say_failure(failure, writer),
+            Some(GatherError::Failed(failure)) => return self.write_failure(failure, writer),
             Some(GatherError::Refused(refusal)) => {
                 writer.error(refusal.code(), refusal);
                 return Outcome::Refused;
@@ -170,7 +170,7 @@ impl Gather {
             KeyOperation::Values => {
                 writer.array(self.values.len());
                 for value in &self.values {
-                    say_value(value.as_deref(), writer);
+                    write_value(value.as_deref(), writer);
                 }
             }
             KeyOperation::Exist | KeyOperation::Delete => writer.integer(self.count),
@@ -222,8 +222,8 @@ impl Gather {
         self.problem.get_or_insert(GatherError::Failed(failure));
     }
 
-    fn say_failure(&self, failure: &Failure, writer: &mut Writer<'_>) -> Outcome {
-        let code = refusal::code(failure);
+    fn write_failure(&self, failure: &Failure, writer: &mut Writer<'_>) -> Outcome {
+        let code = failure::code(failure);
         let (done, total) = (self.done, self.total);
         match self.wants {
             KeyOperation::Values | KeyOperation::Exist | KeyOperation::Watch => {

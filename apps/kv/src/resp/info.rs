@@ -7,12 +7,12 @@ use std::fmt::{self, Write};
 
 use peer_ring::NodeStats;
 use peer_ring_core::view::{PeerState, View};
+use peer_ring_fronts::Request;
+use peer_ring_fronts::metrics::{CommandCounts, Metrics};
+use peer_ring_fronts::redis::errors::Errors;
+use peer_ring_fronts::redis::hello::REDIS_VERSION;
 
-use super::errors::Errors;
-use super::hello::REDIS_VERSION;
 use super::process::{self, CpuTime, MemoryUsage};
-use super::request::Request;
-use crate::fronts::metrics::{CommandCounts, Metrics};
 
 /// The data that `INFO` reports.
 pub(super) struct InfoData<'a> {

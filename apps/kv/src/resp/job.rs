@@ -2,17 +2,17 @@
 
 use bytes::{Bytes, BytesMut};
 use peer_ring_core::actor::Wall;
+use peer_ring_fronts::class::Outcome;
+use peer_ring_fronts::{Protocol, Writer};
 
 use super::chain::Chain;
 use super::exec::Exec;
 use super::gather::Gather;
 use super::keys::KeySearch;
 use super::node::NodeRequests;
-use super::reply::{Protocol, Writer};
 use super::reply_format::{ReplyFormat, StoreResult, answer_bytes};
 use super::sweep::{Scan, Sweep};
 use crate::app::Action;
-use crate::class::Outcome;
 use crate::redis::Value;
 
 /// A parsed request.
@@ -106,7 +106,7 @@ impl Job {
     }
 
     /// Writes the reply if it is ready. Returns the outcome if it still needs to be counted.
-    pub(super) fn say(
+    pub(super) fn write(
         self,
         wall: Wall,
         protocol: Protocol,
@@ -117,10 +117,10 @@ impl Job {
                 output.extend_from_slice(&bytes);
                 None
             }
-            Self::Single(says, answer) => {
-                Some(says.say(&answer?, wall, &mut Writer::new(output, protocol)))
+            Self::Single(format, answer) => {
+                Some(format.write(&answer?, wall, &mut Writer::new(output, protocol)))
             }
-            Self::Many(many) => Some(many.say(&mut Writer::new(output, protocol))),
+            Self::Many(many) => Some(many.write(&mut Writer::new(output, protocol))),
         }
     }
 }
@@ -185,14 +185,14 @@ impl MultiCommandRequest {
         }
     }
 
-    fn say(self, writer: &mut Writer<'_>) -> Outcome {
+    fn write(self, writer: &mut Writer<'_>) -> Outcome {
         match self {
-            Self::Gather(gather) => gather.say(writer),
-            Self::Chain(chain) => chain.say(writer),
-            Self::Scan(scan) => scan.say(writer),
-            Self::Sweep(sweep) => sweep.say(writer),
-            Self::Keys(search) => search.say(writer),
-            Self::Exec(exec) => exec.say(writer),
+            Self::Gather(gather) => gather.write(writer),
+            Self::Chain(chain) => chain.write(writer),
+            Self::Scan(scan) => scan.write(writer),
+            Self::Sweep(sweep) => sweep.write(writer),
+            Self::Keys(search) => search.write(writer),
+            Self::Exec(exec) => exec.write(writer),
         }
     }
 }

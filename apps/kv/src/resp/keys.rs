@@ -5,12 +5,13 @@ use std::hash::{BuildHasher, RandomState};
 use bytes::Bytes;
 use peer_ring_core::failure::Failure;
 use peer_ring_core::key::Partitions;
+use peer_ring_fronts::Writer;
+use peer_ring_fronts::class::Outcome;
+use peer_ring_fronts::resp::failure::fail;
 
 use super::node::NodeRequests;
 use super::refusal::RequestRefusal;
-use super::reply::Writer;
-use super::reply_format::{StoreResult, fail, say_value};
-use crate::class::Outcome;
+use super::reply_format::{StoreResult, write_value};
 use crate::cursor::Cursor;
 use crate::glob;
 use crate::listing::{Listed, Listing};
@@ -137,14 +138,16 @@ impl KeySearch {
         self.held_bytes
     }
 
-    pub(super) fn say(&self, writer: &mut Writer<'_>) -> Outcome {
+    pub(super) fn write(&self, writer: &mut Writer<'_>) -> Outcome {
         match (&self.problem, &self.wanted) {
             (Some(Problem::Failed(failure)), _) => return fail(failure, writer),
             (Some(Problem::Refused(refusal)), _) => {
                 writer.error(refusal.code(), refusal);
                 return Outcome::Refused;
             }
-            (None, Wanted::Any { .. }) => say_value(self.keys.first().map(|key| &key[..]), writer),
+            (None, Wanted::Any { .. }) => {
+                write_value(self.keys.first().map(|key| &key[..]), writer)
+            }
             (None, Wanted::Matching(_)) => {
                 writer.array(self.keys.len());
                 self.keys.iter().for_each(|key| writer.bulk(key));

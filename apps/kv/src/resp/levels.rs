@@ -4,23 +4,21 @@
 //! after the other.
 
 use bytes::Bytes;
+use peer_ring_fronts::Request;
+use peer_ring_fronts::resp::arguments::{Arguments, quoted};
+use peer_ring_fronts::resp::refusal::Refusal;
 
-use super::refusal::{RequestRefusal, text};
-use super::request::Request;
+use super::refusal::RequestRefusal;
 use crate::app::Found;
 use crate::causal::Token;
 use crate::client::{KvClient, Session};
 use crate::level::Level;
 use crate::redis::command::Name;
-use crate::redis::parse::Arguments;
 use crate::redis::times::integer;
 use crate::redis::{KeyOp, Op, Query, SetOp, Value};
 use crate::rejection::{Rejection, Unserved};
 use crate::siblings::{Answer, Merge, context_of, context_text};
 use crate::ttl::Ttl;
-
-/// The maximum length of client input quoted in an error.
-const REPEATED_BYTES_MAX: usize = 128;
 
 /// A request that is served here.
 pub(super) enum LevelRequest {
@@ -65,11 +63,11 @@ pub(super) fn session(session: &mut Session, request: &Request) -> Result<Value,
             return Ok(Value::Array(lines.map(|line| Value::Status(line.into())).into()));
         }
         (b"GET" | b"JOIN" | b"RESET" | b"BEHIND" | b"HELP", ..) => {
-            return Err(RequestRefusal::Syntax);
+            return Err(Refusal::Syntax.into());
         }
         _ => {
-            let given = text(request.word(1), REPEATED_BYTES_MAX);
-            return Err(RequestRefusal::UnknownSubcommand { command: "SESSION", given });
+            let given = quoted(request.word(1));
+            return Err(Refusal::UnknownSubcommand { command: "SESSION", given }.into());
         }
     }
     Ok(Value::OK)
@@ -79,7 +77,7 @@ pub(super) fn session(session: &mut Session, request: &Request) -> Result<Value,
 pub(super) fn parse(name: Name, request: &Request) -> Result<Option<LevelRequest>, RequestRefusal> {
     Ok(match name {
         Name::Siblings => Some(LevelRequest::Siblings(request.kept(1))),
-        Name::Resolve if request.count() > 4 => return Err(RequestRefusal::Syntax),
+        Name::Resolve if request.count() > 4 => return Err(Refusal::Syntax.into()),
         Name::Resolve => {
             let (key, context, value) = (request.kept(1), request.kept(2), request.bytes(3));
             Some(LevelRequest::Resolve { key, context, value })

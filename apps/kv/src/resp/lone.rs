@@ -4,19 +4,18 @@ use bytes::{Bytes, BytesMut};
 use peer_ring_core::actor::Wall;
 use peer_ring_core::failure::Failure;
 use peer_ring_core::key::Partitions;
+use peer_ring_fronts::resp::failure::fail;
+use peer_ring_fronts::{Limits, Protocol, Request, Writer};
 
 use super::exec::Exec;
 use super::job::{Job, MultiCommandRequest, RequestPlan};
 use super::node::{RequestContext, SessionNode};
 use super::parse::{Obstacle, ParseContext, parse};
-use super::reply::{Protocol, Writer};
-use super::reply_format::{fail, say_reply};
-use super::request::Request;
+use super::reply_format::write_reply;
 use super::scripts::Scripts;
 use super::tag::Tag;
 use super::terms::NamespaceTerms;
 use crate::app::{Command, Reply};
-use crate::limits::Limits;
 use crate::namespace::{Namespace, Namespaces};
 use crate::redis::command::Name;
 
@@ -87,7 +86,7 @@ impl LoneRequest {
                 Some(Job::Many(many))
             }
             Ok(RequestPlan::Known(reply)) => {
-                say_reply(&reply, writer);
+                write_reply(&reply, writer);
                 None
             }
             Err(Obstacle::Failed(failure)) => {
@@ -121,7 +120,7 @@ impl LoneRequest {
             .is_done()
             .then(|| std::mem::replace(&mut self.job, Job::Answered(Bytes::new())))?;
         let mut output = BytesMut::new();
-        job.say(self.asking.node.wall(), Protocol::default(), &mut output);
+        job.write(self.asking.node.wall(), Protocol::default(), &mut output);
         Some(output.freeze())
     }
 }

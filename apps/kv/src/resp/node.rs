@@ -2,6 +2,7 @@
 
 use peer_ring_core::actor::Wall;
 use peer_ring_core::key::Partitions;
+use peer_ring_fronts::Limits;
 
 use super::flow::FlowControl;
 use super::key_order::{KeyAccess, KeyOrder};
@@ -10,7 +11,6 @@ use super::tag::{ReadKind, Tag};
 use super::terms::NamespaceTerms;
 use super::transaction::Watches;
 use crate::app::{Action, Command, Quorum};
-use crate::limits::Limits;
 use crate::long_key;
 use crate::namespace::Namespace;
 

@@ -4,6 +4,9 @@ use peer_ring_core::actor::Wall;
 use peer_ring_core::failure::Failure;
 use peer_ring_core::key::{Key, Partitions};
 use peer_ring_core::planted;
+use peer_ring_fronts::resp::arguments::Arguments;
+use peer_ring_fronts::resp::refusal::Refusal;
+use peer_ring_fronts::{Limits, Request};
 
 use super::chain::Chain;
 use super::gather::{Gather, KeyOperation};
@@ -12,17 +15,15 @@ use super::keys::KeySearch;
 use super::node::SessionNode;
 use super::refusal::RequestRefusal;
 use super::reply_format::ReplyFormat;
-use super::request::Request;
 use super::scripts::Scripts;
 use super::sweep::{Scan, Sweep, SweepOperation};
 use super::terms::NamespaceTerms;
 use crate::app::{Action, Expiry};
 use crate::collection::Kind;
 use crate::cursor::Cursor;
-use crate::limits::Limits;
 use crate::long_key;
 use crate::redis::command::{KeyPositions, Name};
-use crate::redis::parse::{self, Arguments};
+use crate::redis::parse;
 use crate::redis::times::integer;
 use crate::redis::{CommandError, KeyOp, Op, Program, SetOp, Value, Watched, position};
 use crate::ttl::Ttl;
@@ -53,6 +54,12 @@ pub(super) enum Obstacle {
 impl From<RequestRefusal> for Obstacle {
     fn from(refusal: RequestRefusal) -> Self {
         Self::Refused(refusal)
+    }
+}
+
+impl From<Refusal> for Obstacle {
+    fn from(refusal: Refusal) -> Self {
+        Self::Refused(refusal.into())
     }
 }
 
@@ -236,11 +243,11 @@ fn scan(request: &Request, terms: &ParseContext<'_>) -> Result<RequestPlan, Obst
     let mut at = 2;
     while let Some(option) = request.get(at) {
         let is = |name: &str| option.eq_ignore_ascii_case(name.as_bytes());
-        let given = request.get(at + 1).ok_or(RequestRefusal::Syntax)?;
+        let given = request.get(at + 1).ok_or(Refusal::Syntax)?;
         if is("COUNT") {
             let count = integer(given)?;
             if count < 1 {
-                return Err(RequestRefusal::Syntax.into());
+                return Err(Refusal::Syntax.into());
             }
             keys = u32::try_from(count).unwrap_or(u32::MAX);
         } else if is("MATCH") {
@@ -248,7 +255,7 @@ fn scan(request: &Request, terms: &ParseContext<'_>) -> Result<RequestPlan, Obst
         } else if is("TYPE") {
             only = Some(given);
         } else {
-            return Err(RequestRefusal::Syntax.into());
+            return Err(Refusal::Syntax.into());
         }
         at += 2;
     }
@@ -280,7 +287,7 @@ fn flush(name: Name, request: &Request, terms: &ParseContext<'_>) -> Result<Requ
         option.eq_ignore_ascii_case(b"ASYNC") || option.eq_ignore_ascii_case(b"SYNC")
     };
     if request.count() > 2 || !request.get(1).is_none_or(is_known) {
-        return Err(RequestRefusal::Syntax.into());
+        return Err(Refusal::Syntax.into());
     }
     if !terms.allows_flush {
         let command = if name == Name::Flushall { "FLUSHALL" } else { "FLUSHDB" };

@@ -2,11 +2,11 @@
 
 use peer_ring_core::actor::Wall;
 use peer_ring_core::failure::Failure;
+use peer_ring_fronts::Writer;
+use peer_ring_fronts::class::Outcome;
+use peer_ring_fronts::resp::failure::fail;
 
-use super::refusal;
-use super::reply::Writer;
 use crate::app::Reply;
-use crate::class::Outcome;
 use crate::redis::{Query, Value};
 
 /// A reply from the store, or a failure.
@@ -27,20 +27,25 @@ pub(super) enum ReplyFormat {
 
 impl ReplyFormat {
     /// Writes the reply.
-    pub(super) fn say(self, answer: &StoreResult, wall: Wall, writer: &mut Writer<'_>) -> Outcome {
+    pub(super) fn write(
+        self,
+        answer: &StoreResult,
+        wall: Wall,
+        writer: &mut Writer<'_>,
+    ) -> Outcome {
         match (self, answer) {
             (Self::Ok, Ok(Reply::Done { .. })) => writer.simple("OK"),
             (Self::Existed, Ok(Reply::Done { existed, .. })) => writer.integer((*existed).into()),
             (Self::Found(Query::Value), Ok(Reply::Value(found)))
                 if found.as_ref().is_none_or(|it| it.kind().is_none()) =>
             {
-                say_value(found.as_ref().map(|found| &found.value[..]), writer);
+                write_value(found.as_ref().map(|found| &found.value[..]), writer);
             }
             (Self::Found(query), Ok(Reply::Value(found))) => {
-                return say_reply(&query.answer(found.as_ref(), wall), writer);
+                return write_reply(&query.answer(found.as_ref(), wall), writer);
             }
             (Self::Ran, Ok(Reply::Redis(Some(replies)))) if replies.len() == 1 => {
-                return say_reply(&replies[0], writer);
+                return write_reply(&replies[0], writer);
             }
             (_, Ok(Reply::Rejected(why))) => {
                 writer.error("ERR", why);
@@ -55,23 +60,17 @@ impl ReplyFormat {
 }
 
 /// Writes a command's reply, which may be an error.
-pub(super) fn say_reply(reply: &Value, writer: &mut Writer<'_>) -> Outcome {
+pub(super) fn write_reply(reply: &Value, writer: &mut Writer<'_>) -> Outcome {
     writer.value(reply);
     if matches!(reply, Value::Error(_)) { Outcome::Refused } else { Outcome::Done }
 }
 
 /// Writes a value, or null.
-pub(super) fn say_value(value: Option<&[u8]>, writer: &mut Writer<'_>) {
+pub(super) fn write_value(value: Option<&[u8]>, writer: &mut Writer<'_>) {
     match value {
         Some(value) => writer.bulk(value),
         None => writer.null(),
     }
-}
-
-/// Writes a failure.
-pub(super) fn fail(failure: &Failure, writer: &mut Writer<'_>) -> Outcome {
-    writer.error(refusal::code(failure), failure);
-    if refusal::is_refusal(failure) { Outcome::Refused } else { Outcome::Failed }
 }
 
 /// The bytes of the values or keys in an answer.

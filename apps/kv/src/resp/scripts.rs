@@ -6,9 +6,9 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::{PoisonError, RwLock};
 
 use bytes::Bytes;
+use peer_ring_fronts::Request;
+use peer_ring_fronts::resp::arguments::Arguments;
 
-use super::request::Request;
-use crate::redis::parse::Arguments;
 use crate::redis::{CommandError, Value};
 
 /// Beyond this many bytes, the oldest scripts are forgotten.

@@ -21,59 +21,55 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Instant;
 
-use bytes::{Bytes, BytesMut};
-use peer_ring::security::Rights;
+use bytes::Bytes;
 use peer_ring_core::actor::Wall;
+use peer_ring_fronts::class::{Class, Outcome};
+use peer_ring_fronts::redis::state::SessionState;
+use peer_ring_fronts::redis::tracking::write_changed;
+use peer_ring_fronts::resp::arguments::Arguments;
+use peer_ring_fronts::resp::failure::fail;
+use peer_ring_fronts::resp::other_protocols::is_http;
+use peer_ring_fronts::resp::refusal::Refusal;
+use peer_ring_fronts::resp::spec::Need;
+use peer_ring_fronts::{Request, Tracking, TrackingMode, Writer};
 
-use collections::Run;
-pub use modules::Replies;
-use pushes::SessionPushes;
-
-use super::Front;
-use super::access::Access;
+use super::access::needed;
 use super::attempts::Attempts;
-use super::clients::RegisteredClient;
+use super::front::StoreFront;
 use super::job::{Job, RequestPlan};
 use super::key_order::KeyAccess;
 use super::levels::LevelRequest;
 use super::node::{RequestContext, SessionNode};
 use super::parse::{Obstacle, ParseContext, parse};
 use super::refusal::RequestRefusal;
-use super::reply::{Protocol, Writer};
-use super::reply_format::{StoreResult, fail, say_reply};
-use super::request::Request;
-use super::stranger::is_http;
+use super::reply_format::{StoreResult, write_reply};
 use super::tag::{ReadKind, Tag};
 use super::terms::NamespaceTerms;
-use super::tracking::{Tracking, say_changed};
 use super::transaction::Transaction;
 use crate::app::Reply;
-use crate::fronts::metrics::{Class, Outcome, TurnTally};
 use crate::long_key;
 use crate::redis::command::{ALL, CommandSpec, KeyPositions, Name};
-use crate::redis::parse::Arguments;
 use crate::rejection::Rejection;
+use collections::Run;
 
 /// A client's session.
 pub(super) struct Session<N> {
-    front: Arc<Front>,
-    client: Arc<RegisteredClient>,
-    access: Access,
+    pub(super) state: SessionState,
+    pub(super) store: Arc<StoreFront>,
     namespace: NamespaceTerms,
-    asking: RequestContext<N>,
-    protocol: Protocol,
+    pub(super) asking: RequestContext<N>,
     transaction: Option<Transaction>,
     causal: crate::client::Session,
-    pushes: SessionPushes,
+    /// The client's mode, if its subscriber tracks its keys.
+    tracked: TrackingMode,
+    /// Whether the last command was `CLIENT CACHING`.
+    is_exception: bool,
     queue: VecDeque<QueuedRequest>,
     run: Option<Run>,
     /// The number of the request at the front of the queue, counted from the connection's start.
     first: u64,
     /// Whether the last request in the queue still has commands to send.
     is_held_back: bool,
-    output: BytesMut,
-    tally: TurnTally,
-    now: Instant,
     wall: Wall,
 }
 
@@ -86,68 +82,47 @@ struct QueuedRequest {
     job: Job,
 }
 
-/// What the caller must do after starting a request.
-pub(super) enum NextAction {
-    /// Continue with the next request.
-    Go,
-    /// Retry this request after some earlier requests have completed.
-    Wait(Request),
-    /// Collect the node's information and pass it to [`Session::say_info`].
+/// What the caller must do after starting a request. The result of attempts goes to [`Session::end_attempts`].
+pub(super) type NextAction = peer_ring_fronts::redis::session::NextAction<Work, Box<Attempts>>;
+
+/// A request that is awaited before the next one starts.
+pub(super) enum Work {
+    /// Collect the node's information and pass it to [`Session::write_info`].
     Info(Request),
     /// Pass this request to [`Session::serve`].
-    Serve(Name, Box<LevelRequest>),
-    /// Pass this request, and those of the same command that follow it, to [`Session::serve_in_module`].
-    Module(usize, Request),
-    /// Make these attempts, and pass the result to [`Session::end_attempts`].
-    Block(Box<Attempts>),
+    OnLevel(Name, Box<LevelRequest>),
     /// Pass this to [`Session::track`].
     Track(Box<Tracking>),
-    /// Close the connection after all output has been sent.
-    Close,
-    /// Close the connection immediately: the client speaks HTTP.
-    HangUp,
 }
 
 impl<N: SessionNode> Session<N> {
     /// The session of a client that has just connected.
-    pub(super) fn new(front: Arc<Front>, client: Arc<RegisteredClient>, node: N) -> Self {
+    pub(super) fn new(state: SessionState, store: Arc<StoreFront>, node: N) -> Self {
         let wall = node.wall();
         Self {
-            access: Access::new(front.users.clone(), front.namespace.clone(), Arc::clone(&client)),
-            asking: RequestContext::new(node, front.namespace.clone(), front.limits),
-            namespace: front.terms,
-            front,
-            client,
-            protocol: Protocol::default(),
+            asking: RequestContext::new(node, state.front.namespace.clone(), state.front.limits),
+            namespace: store.terms,
+            state,
+            store,
             transaction: None,
             causal: crate::client::Session::default(),
-            pushes: SessionPushes::default(),
+            tracked: TrackingMode::Off,
+            is_exception: false,
             queue: VecDeque::new(),
             run: None,
             first: 0,
             is_held_back: false,
-            output: BytesMut::new(),
-            tally: TurnTally::default(),
-            now: Instant::now(),
             wall,
         }
     }
 
-    /// Whether the client may run commands other than `AUTH`.
-    pub(super) fn is_logged_in(&self) -> bool {
-        self.access.is_logged_in()
-    }
-
     /// Reads the clocks, the client's rights and the namespace's settings once for the whole turn.
     pub(super) fn begin_turn(&mut self) {
-        if self.access.follow_users(self.front.pushes.as_ref().map_or("", |it| it.0)) {
-            self.pushes.are_revoked = self.pushes.subscriber.is_some();
-        }
-        if let Some(terms) = self.asking.node.new_terms(&self.front.namespace) {
+        self.state.begin_turn();
+        if let Some(terms) = self.asking.node.new_terms(&self.state.front.namespace) {
             self.namespace = terms;
         }
         self.asking.has_history = self.namespace.has_history;
-        self.now = Instant::now();
         self.wall = self.asking.node.wall();
     }
 
@@ -156,37 +131,17 @@ impl<N: SessionNode> Session<N> {
         &self.namespace
     }
 
-    /// When this turn began.
-    pub(super) fn now(&self) -> Instant {
-        self.now
-    }
-
-    /// Flushes the turn's metrics.
-    pub(super) fn end_turn(&mut self) {
-        self.tally.hand_over(&self.front.metrics);
-    }
-
     /// The session's node.
     pub(super) fn node(&mut self) -> &mut N {
         &mut self.asking.node
     }
 
-    /// The output buffer.
-    pub(super) fn output(&mut self) -> &mut BytesMut {
-        &mut self.output
-    }
-
     /// Whether there is room for another request.
     pub(super) fn has_room(&self) -> bool {
         !self.is_held_back
-            && !self.pushes.are_waiting
-            && self.queue.len() < self.front.limits.pipeline_max as usize
-            && self.asking.flow.has_room(self.output.len())
-    }
-
-    /// The number of buffered reply bytes.
-    pub(super) fn reply_bytes(&self) -> usize {
-        self.asking.flow.held_bytes() + self.output.len()
+            && !self.state.pushes.are_waiting
+            && self.queue.len() < self.state.front.limits.pipeline_max as usize
+            && self.asking.flow.has_room(self.state.output.len())
     }
 
     /// The bytes that are kept for the next `EXEC`.
@@ -201,16 +156,12 @@ impl<N: SessionNode> Session<N> {
 
     /// Whether the unread replies exceed the client's limit.
     pub(super) fn is_overfull(&self) -> bool {
-        self.asking.flow.is_overfull(self.output.len())
+        self.asking.flow.is_overfull(self.state.output.len())
     }
 
     /// Begins a request.
     pub(super) fn start(&mut self, request: Request) -> NextAction {
-        if self.pushes.is_exception {
-            self.start_exception(request)
-        } else {
-            self.dispatch(request)
-        }
+        if self.is_exception { self.start_exception(request) } else { self.dispatch(request) }
     }
 
     fn dispatch(&mut self, request: Request) -> NextAction {
@@ -220,7 +171,7 @@ impl<N: SessionNode> Session<N> {
             self.send_run();
         }
         let Some(name) = name else {
-            if let Some(at) = self.module_of(&request) {
+            if let Some(at) = self.state.front.find_in_modules(request.name()) {
                 return self.start_in_module(at, request);
             }
             if is_http(request.name()) {
@@ -229,7 +180,7 @@ impl<N: SessionNode> Session<N> {
             self.refuse_unknown(&request);
             return NextAction::Go;
         };
-        self.client.asks(name, self.now);
+        self.state.client.asks(name as usize, self.state.now);
         if !name.takes(request.count()) {
             if name == Name::Exec {
                 // The client assumes that its transaction has ended.
@@ -239,12 +190,12 @@ impl<N: SessionNode> Session<N> {
             } else {
                 self.refuse(
                     name as usize,
-                    &RequestRefusal::WrongArity { command: name.row().name },
+                    &Refusal::WrongArity { command: name.row().name }.into(),
                 );
             }
             return NextAction::Go;
         }
-        if self.only_listens() && self.answer_listener(name, &request) {
+        if self.state.only_listens() && self.answer_listener(name, &request) {
             return NextAction::Go;
         }
         if self.transaction.is_some() && !Transaction::is_control(name) {
@@ -257,13 +208,11 @@ impl<N: SessionNode> Session<N> {
         if !self.queue.is_empty() && self.must_wait(name, &request) {
             return NextAction::Wait(request);
         }
-        let needed = match self.access.check(name, &request) {
-            Ok(needed) => needed,
-            Err(refusal) => {
-                self.refuse(name as usize, &refusal);
-                return NextAction::Go;
-            }
-        };
+        let need = needed(name, &request);
+        if let Err(refusal) = self.state.access.check(name.row(), need) {
+            self.refuse(name as usize, &refusal.into());
+            return NextAction::Go;
+        }
         if self.namespace.is_closed && name.row().class != Class::Local {
             self.refuse(name as usize, &RequestRefusal::Rejected(Rejection::NoNamespace));
             return NextAction::Go;
@@ -277,34 +226,40 @@ impl<N: SessionNode> Session<N> {
         self.track_keys(name, &request);
         self.note_caching(name, &request);
         let parsed = parse(name, &request, &self.terms());
-        if needed == Rights::OPERATE && parsed.is_ok() {
-            self.access.log_order(name, &request);
+        if need == Need::Operate && parsed.is_ok() {
+            self.state.access.log_operation(name.row(), &request);
         }
         match parsed {
             Ok(Some(plan)) => self.begin(name, request.frame_bytes(), plan),
             Ok(None) => return self.start_local(name, request),
-            Err(obstacle) => self.say_obstacle(name, obstacle),
+            Err(obstacle) => self.write_obstacle(name, obstacle),
         }
         NextAction::Go
     }
 
+    /// Checks that the client may run a request.
+    #[inline]
+    fn check_access(&self, name: Name, request: &Request) -> Result<(), RequestRefusal> {
+        Ok(self.state.access.check(name.row(), needed(name, request))?)
+    }
+
     fn terms(&self) -> ParseContext<'_> {
         ParseContext {
-            limits: &self.front.limits,
-            scripts: &self.front.scripts,
-            allows_flush: self.front.allows_flush,
+            limits: &self.state.front.limits,
+            scripts: &self.store.scripts,
+            allows_flush: self.store.allows_flush,
             namespace: &self.namespace,
             wall: self.wall,
             node: &self.asking.node,
         }
     }
 
-    fn say_obstacle(&mut self, name: Name, obstacle: Obstacle) {
+    fn write_obstacle(&mut self, name: Name, obstacle: Obstacle) {
         match obstacle {
             Obstacle::Refused(refusal) => self.refuse(name as usize, &refusal),
             Obstacle::Failed(failure) => {
                 self.transaction.iter_mut().for_each(Transaction::abort);
-                self.say_now(name as usize, |writer| fail(&failure, writer));
+                self.write_now(name as usize, |writer| fail(&failure, writer));
             }
         }
     }
@@ -321,7 +276,7 @@ impl<N: SessionNode> Session<N> {
             },
         };
         if let Ok(Reply::Value(found)) = &answer {
-            self.tally.read(found.is_some());
+            self.state.tally.read(found.is_some());
         }
         let is_last = at + 1 == self.queue.len();
         let place = self.queue.get_mut(at).expect("a request waits for all its answers");
@@ -333,38 +288,38 @@ impl<N: SessionNode> Session<N> {
             answer => answer,
         };
         if at == 0
-            && let Job::Single(says, None) = place.job
+            && let Job::Single(format, None) = place.job
         {
-            let start = self.output.len();
-            let writer = &mut Writer::new(&mut self.output, self.protocol);
-            let outcome = says.say(&answer, self.wall, writer);
+            let start = self.state.output.len();
+            let writer = &mut Writer::new(&mut self.state.output, self.state.protocol);
+            let outcome = format.write(&answer, self.wall, writer);
             if outcome != Outcome::Done {
-                self.front.errors.count(&self.output[start..]);
+                self.state.front.errors.count(&self.state.output[start..]);
             }
             self.leave_queue(Some(outcome));
-            return self.say_known();
+            return self.write_known();
         }
         let sequence = self.first.wrapping_add(at as u64);
-        let mut requests = self.asking.for_request(sequence, self.output.len());
+        let mut requests = self.asking.for_request(sequence, self.state.output.len());
         let is_known = place.job.answer(tag.part(), answer, &mut requests);
         if is_last && let Job::Many(many) = &place.job {
             self.is_held_back = many.holds_back();
         }
         if is_known && at == 0 {
-            self.say_known();
+            self.write_known();
         }
     }
 
     fn begin(&mut self, name: Name, request_bytes: usize, plan: RequestPlan) {
         let sequence = self.first.wrapping_add(self.queue.len() as u64);
-        let mut requests = self.asking.for_request(sequence, self.output.len());
+        let mut requests = self.asking.for_request(sequence, self.state.output.len());
         let job = match plan {
             RequestPlan::Known(reply) => {
-                return self.say_now(name as usize, |writer| say_reply(&reply, writer));
+                return self.write_now(name as usize, |writer| write_reply(&reply, writer));
             }
-            RequestPlan::Single(says, action) => {
+            RequestPlan::Single(format, action) => {
                 requests.ask(0, action);
-                Job::Single(says, None)
+                Job::Single(format, None)
             }
             RequestPlan::Many(mut many) => {
                 many.ask(&mut requests);
@@ -374,10 +329,10 @@ impl<N: SessionNode> Session<N> {
         };
         self.asking.flow.begin(request_bytes);
         let is_done = job.is_done();
-        let since = self.now;
+        let since = self.state.now;
         self.queue.push_back(QueuedRequest { command: name as usize, since, request_bytes, job });
         if is_done {
-            self.say_known();
+            self.write_known();
         }
     }
 
@@ -412,16 +367,16 @@ impl<N: SessionNode> Session<N> {
     }
 
     /// Writes the ready replies at the front of the queue.
-    fn say_known(&mut self) {
+    fn write_known(&mut self) {
         while let Some(place) = self.queue.front_mut()
             && place.job.is_done()
         {
             self.asking.flow.release(place.job.held_bytes());
             let job = std::mem::replace(&mut place.job, Job::Answered(Bytes::new()));
-            let start = self.output.len();
-            let outcome = job.say(self.wall, self.protocol, &mut self.output);
+            let start = self.state.output.len();
+            let outcome = job.write(self.wall, self.state.protocol, &mut self.state.output);
             if outcome.is_some_and(|outcome| outcome != Outcome::Done) {
-                self.front.errors.count(&self.output[start..]);
+                self.state.front.errors.count(&self.state.output[start..]);
             }
             self.leave_queue(outcome);
         }
@@ -435,12 +390,12 @@ impl<N: SessionNode> Session<N> {
         };
         self.first = self.first.wrapping_add(1);
         if self.keeps_untracked() && is_read(command) {
-            say_changed(&mut Writer::new(&mut self.output, self.protocol));
+            write_changed(&mut Writer::new(&mut self.state.output, self.state.protocol));
         }
         self.asking.flow.end(request_bytes);
         if let Some(outcome) = outcome {
-            let time = self.now.saturating_duration_since(since);
-            self.tally.add(&self.front.metrics, command, outcome, time);
+            let time = self.state.now.saturating_duration_since(since);
+            self.state.tally.add(&self.state.front.metrics, command, outcome, time);
         }
     }
 }

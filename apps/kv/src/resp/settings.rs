@@ -4,17 +4,16 @@
 
 use std::borrow::Cow;
 
-use super::Front;
-use super::events;
-use super::help::{Usage, say_help};
-use super::refusal::{RequestRefusal, text};
-use super::reply::Writer;
-use super::request::Request;
+use peer_ring_fronts::redis::events;
+use peer_ring_fronts::redis::front::RedisFront;
+use peer_ring_fronts::redis::help::{Usage, write_help};
+use peer_ring_fronts::resp::arguments::quoted;
+use peer_ring_fronts::resp::refusal::Refusal;
+use peer_ring_fronts::{Request, Writer};
+
+use super::refusal::RequestRefusal;
 use super::terms::NamespaceTerms;
 use crate::glob;
-
-/// The maximum length of client input quoted in an error.
-const REPEATED_BYTES_MAX: usize = 128;
 
 const HELP: [Usage; 2] =
     [("GET pattern ...", "Settings whose names match, and their values."), ("HELP", "This text.")];
@@ -23,9 +22,9 @@ const HELP: [Usage; 2] =
 ///
 /// # Errors
 /// [`RequestRefusal`] if the request is rejected. No reply has been written.
-pub(super) fn say_config(
+pub(super) fn write_config(
     request: &Request,
-    (front, namespace): (&Front, &NamespaceTerms),
+    (front, namespace): (&RedisFront, &NamespaceTerms),
     memory_bytes_max: Option<u64>,
     writer: &mut Writer<'_>,
 ) -> Result<(), RequestRefusal> {
@@ -44,14 +43,14 @@ pub(super) fn say_config(
         return Err(RequestRefusal::ConfigIsFixed { given });
     }
     if is(&"HELP") {
-        return say_help(request, "config|help", &HELP, writer);
+        return Ok(write_help(request, "config|help", &HELP, writer)?);
     }
     if !is(&"GET") {
-        let given = text(given, REPEATED_BYTES_MAX);
-        return Err(RequestRefusal::UnknownSubcommand { command: "CONFIG", given });
+        let given = quoted(given);
+        return Err(Refusal::UnknownSubcommand { command: "CONFIG", given }.into());
     }
     if request.count() < 3 {
-        return Err(RequestRefusal::WrongArity { command: "config|get" });
+        return Err(Refusal::WrongArity { command: "config|get" }.into());
     }
     let asked =
         settings(front, namespace, memory_bytes_max).into_iter().filter_map(|(name, value)| {
@@ -81,13 +80,13 @@ fn named<'a>(name: &'static str, pattern: &'a [u8]) -> Option<&'a [u8]> {
 
 /// The Redis settings that apply here, by name.
 fn settings(
-    front: &Front,
+    front: &RedisFront,
     namespace: &NamespaceTerms,
     memory_bytes_max: Option<u64>,
 ) -> [(&'static str, Cow<'static, str>); 16] {
     let limits = &front.limits;
     let idle_s = front.idle_timeout.map_or(0, |timeout| timeout.as_secs().max(1));
-    let keepalive_s = crate::fronts::listener::KEEPALIVE_AFTER.as_secs();
+    let keepalive_s = peer_ring_fronts::listener::KEEPALIVE_AFTER.as_secs();
     [
         ("appendonly", "no".into()),
         ("bind", front.address.ip().to_string().into()),

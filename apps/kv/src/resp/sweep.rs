@@ -4,12 +4,13 @@ use bytes::Bytes;
 use peer_ring_core::failure::Failure;
 use peer_ring_core::id::PartitionId;
 use peer_ring_core::key::Partitions;
+use peer_ring_fronts::Writer;
+use peer_ring_fronts::class::Outcome;
+use peer_ring_fronts::resp::failure::fail;
 
 use super::node::NodeRequests;
-use super::reply::Writer;
-use super::reply_format::{StoreResult, fail};
+use super::reply_format::StoreResult;
 use crate::app::{Action, CLEAR_KEYS_MAX, CLEAR_LOGGED_KEYS_MIN, Reply};
-use crate::class::Outcome;
 use crate::collection::Kind;
 use crate::cursor::Cursor;
 use crate::glob;
@@ -110,7 +111,7 @@ impl Scan {
     }
 
     /// Writes the reply: the next cursor and the keys.
-    pub(super) fn say(self, writer: &mut Writer<'_>) -> Outcome {
+    pub(super) fn write(self, writer: &mut Writer<'_>) -> Outcome {
         if let Some(failure) = &self.failure {
             return fail(failure, writer);
         }
@@ -118,13 +119,13 @@ impl Scan {
         if let Some(pattern) = &self.pattern {
             listed.keys.retain(|key| glob::matches(pattern, key));
         }
-        say_page(listed.next, &listed.keys, writer);
+        write_page(listed.next, &listed.keys, writer);
         Outcome::Done
     }
 }
 
 /// Writes a `SCAN` reply. Cursor zero marks the end.
-pub(super) fn say_page(next: Option<Cursor>, keys: &[Bytes], writer: &mut Writer<'_>) {
+pub(super) fn write_page(next: Option<Cursor>, keys: &[Bytes], writer: &mut Writer<'_>) {
     writer.array(2);
     writer.bulk(next.map_or(0, Cursor::number).to_string().as_bytes());
     writer.array(keys.len());
@@ -203,7 +204,7 @@ impl Sweep {
     }
 
     /// Writes the reply.
-    pub(super) fn say(&self, writer: &mut Writer<'_>) -> Outcome {
+    pub(super) fn write(&self, writer: &mut Writer<'_>) -> Outcome {
         match (&self.failure, self.what) {
             (Some(failure), _) => return fail(failure, writer),
             (None, SweepOperation::Count) => {

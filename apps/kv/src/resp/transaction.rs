@@ -2,9 +2,9 @@
 //! sent since `MULTI`.
 
 use bytes::Bytes;
+use peer_ring_fronts::Request;
 
 use super::refusal::RequestRefusal;
-use super::request::Request;
 use crate::namespace::Namespace;
 use crate::redis::command::Name;
 use crate::redis::{Watched, WatchedState};

@@ -4,10 +4,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use peer_ring::security::Rights;
-use peer_ring_kv::fronts::{Deferred, RedisCommand, Replies};
-use peer_ring_kv::glob;
-use peer_ring_kv::redis::Value;
-use peer_ring_kv::resp::request::Request;
+use peer_ring_fronts::{CommandSpec, Deferred, RedisCommand, Replies, Request, Value, glob};
 
 use super::subscriber::RedisSubscriber;
 use crate::hub::Hub;
@@ -78,6 +75,10 @@ impl Publish {
 impl RedisCommand for Publish {
     fn name(&self) -> &'static str {
         self.name
+    }
+
+    fn spec(&self) -> CommandSpec {
+        CommandSpec::new(self.name, 3).with_summary("Sends a message to a channel's subscribers.")
     }
 
     fn defer(&self, request: &Request) -> Result<Deferred, String> {

@@ -14,10 +14,10 @@ use hyper_util::service::TowerToHyperService;
 use peer_ring::security::Stream;
 use tokio::sync::watch;
 
-use super::Front;
+use super::HttpFront;
 use super::guard::ClientAddress;
 
-/// A quiet client is pinged so often. One that is gone would keep its place for ever.
+/// A quiet client is pinged so often. One that is gone would keep its permit for ever.
 const PING_EVERY: Duration = Duration::from_secs(60);
 const STREAMS_MAX: u32 = 1_024;
 
@@ -34,7 +34,7 @@ pub(super) async fn as_status(response: Response) -> Response {
         .into_response()
 }
 
-impl Front {
+impl HttpFront {
     pub(super) async fn serve_http2(
         &self,
         stream: Stream,

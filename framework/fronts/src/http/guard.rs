@@ -1,8 +1,8 @@
-//! Lets a request in, or refuses it: who sends it, and whether it is an order that they may give.
+//! Lets a request in, or refuses it: who sends it, and whether it is an admin operation that they may run.
 //!
-//! Probes are open to all. Any other request needs a user. An **order** is any request that may
-//! change something and is not about keys or for a module, so a route that is added later is guarded too.
-//! The routes for keys check the rights in their namespace themselves, with [`Requester::require`].
+//! Probes are open to all. Any other request needs a user. An **admin operation** is any request that may
+//! change something and is neither the app's nor a module's, so a route that is added later is guarded too.
+//! The app's own routes check rights themselves, with [`Requester::require`].
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -11,35 +11,33 @@ use std::time::Duration;
 use axum::body::{Body, HttpBody, to_bytes};
 use axum::extract::{Extension, Request, State};
 use axum::http::uri::Authority;
-use axum::http::{HeaderMap, Method, Uri, Version, header};
+use axum::http::{HeaderMap, Method, StatusCode, Uri, Version, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use base64::prelude::{BASE64_STANDARD, Engine};
-use peer_ring::Handle;
 use peer_ring::admin::api::{NODE_HEADER, OperatePort};
 use peer_ring::admin::is_cross_origin;
 use peer_ring::security::{EVERY_NAMESPACE, Login, Rights, Users, Watched, audit};
 use tokio::time::timeout;
 
-use super::problem::Problem;
-use super::target::is_about_keys;
+use super::app::AppPaths;
+use super::error::HttpError;
 use super::traces;
-use crate::app::Kv;
-use crate::fronts::{FrontConfig, FrontSecurity};
 use crate::namespace::configured_name;
+use crate::node::Node;
 
 const PROBES: [&str; 4] = ["/healthz", "/readyz", "/can-serve", "/safe-to-stop"];
 /// The largest body that axum gives to a route.
-const ORDER_BYTES_MAX: usize = 2 * 1024 * 1024;
+const OPERATION_BYTES_MAX: usize = 2 * 1024 * 1024;
 
 /// What a port needs to know to let requests in.
 pub(super) struct Guard {
     pub users: Watched<Users>,
-    /// The port that takes orders, unless it is this one.
-    pub orders_at: Option<SocketAddr>,
-    /// This node's id.
-    pub node: String,
-    pub handle: Handle<Kv>,
+    /// The port that takes admin operations, unless it is this one.
+    pub operate_at: Option<SocketAddr>,
+    pub node_id: String,
+    pub node: Arc<dyn Node>,
+    pub paths: AppPaths,
     pub body_timeout: Duration,
     /// The beginnings of the paths of modules, each with the name of its module.
     pub modules: Vec<(String, &'static str)>,
@@ -65,7 +63,7 @@ pub(super) async fn admit(
     Extension(ClientAddress(from)): Extension<ClientAddress>,
     mut request: Request,
     next: Next,
-) -> Result<Response, Problem> {
+) -> Result<Response, HttpError> {
     // A gRPC service runs whatever the method.
     let is_safe = request.method().is_safe() && request.version() != Version::HTTP_2;
     if is_safe && PROBES.contains(&request.uri().path()) {
@@ -77,32 +75,18 @@ pub(super) async fn admit(
     let path = request.uri().path();
     if let Some((_, module)) = guard.modules.iter().find(|(prefix, _)| path.starts_with(prefix)) {
         if !is_safe && is_cross_origin(request.headers()) {
-            return Err(Problem::CrossOrigin);
+            return Err(HttpError::CROSS_ORIGIN);
         }
         requester.require(if is_safe { Rights::READ } else { Rights::WRITE }, module)?;
-    } else if !is_safe && !is_about_keys(request.uri()) {
-        request = guard.admit_order(&requester, request).await?;
+    } else if !is_safe && !guard.paths.has(request.uri()) {
+        request = guard.admit_operation(&requester, request).await?;
     }
     request.extensions_mut().insert(requester);
-    Ok(traces::run(&guard.handle, request, next).await)
+    Ok(traces::run(&*guard.node, &guard.paths, request, next).await)
 }
 
 impl Guard {
-    /// The guard of a port that takes orders, and has no modules.
-    pub fn new(handle: &Handle<Kv>, config: &FrontConfig, security: &FrontSecurity) -> Self {
-        let (users, node) = (security.users.clone(), handle.id().to_string());
-        let body_timeout = config.http_or_default().body_timeout();
-        Self {
-            users,
-            orders_at: None,
-            node,
-            handle: handle.clone(),
-            body_timeout,
-            modules: Vec::new(),
-        }
-    }
-
-    fn identify(&self, from: SocketAddr, request: &Request) -> Result<Login, Problem> {
+    fn identify(&self, from: SocketAddr, request: &Request) -> Result<Login, HttpError> {
         let users = self.users.current();
         // Without users, the header is meant for a proxy in front of the node.
         let given = request.headers().get(header::AUTHORIZATION).filter(|_| users.has_file());
@@ -119,43 +103,48 @@ impl Guard {
         };
         login.map_err(|(user, why)| {
             audit::refused(from, user, &route(request.method(), request.uri()), why);
-            Problem::NotLoggedIn
+            HttpError::NOT_LOGGED_IN
         })
     }
 
-    /// Checks an order, and logs it with its body.
-    async fn admit_order(&self, by: &Requester, request: Request) -> Result<Request, Problem> {
+    /// Checks an admin operation, and logs it with its body.
+    async fn admit_operation(
+        &self,
+        by: &Requester,
+        request: Request,
+    ) -> Result<Request, HttpError> {
         let (head, body) = request.into_parts();
-        self.check_order(&by.login, &head.headers).map_err(|problem| by.refused(problem))?;
+        self.check_operation(&by.login, &head.headers).map_err(|error| by.refused(error))?;
         self.check_port(&head.headers)?;
-        if body.size_hint().lower() > ORDER_BYTES_MAX as u64 {
+        if body.size_hint().lower() > OPERATION_BYTES_MAX as u64 {
             // No route carries it out, and each has its own error.
             return Ok(Request::from_parts(head, body));
         }
-        let Ok(Ok(body)) = timeout(self.body_timeout, to_bytes(body, ORDER_BYTES_MAX)).await else {
-            return Err(Problem::NoBody { timeout_ms: self.body_timeout.as_millis() });
+        let Ok(Ok(body)) = timeout(self.body_timeout, to_bytes(body, OPERATION_BYTES_MAX)).await
+        else {
+            return Err(HttpError::no_body(self.body_timeout));
         };
-        let order = format!("{} {}", route(&by.method, &by.uri), String::from_utf8_lossy(&body));
-        audit::ordered(by.from, by.login.user.name(), order.trim_end());
+        let line = format!("{} {}", route(&by.method, &by.uri), String::from_utf8_lossy(&body));
+        audit::ordered(by.from, by.login.user.name(), line.trim_end());
         Ok(Request::from_parts(head, Body::from(body)))
     }
 
-    fn check_order(&self, login: &Login, headers: &HeaderMap) -> Result<(), Problem> {
+    fn check_operation(&self, login: &Login, headers: &HeaderMap) -> Result<(), HttpError> {
         let is_unproven = self.users.current().has_file() && !login.has_password;
         if is_cross_origin(headers) || (is_unproven && may_be_rebound(headers)) {
-            return Err(Problem::CrossOrigin);
+            return Err(HttpError::CROSS_ORIGIN);
         }
         check(login, Rights::OPERATE, EVERY_NAMESPACE)
     }
 
-    /// Checks that an order has come to the right place. An error is no refusal: the order is sent
+    /// Checks that an admin operation has come to the right place. An error is no refusal: it is sent
     /// again.
-    fn check_port(&self, headers: &HeaderMap) -> Result<(), Problem> {
-        if let Some(address) = self.orders_at {
-            return Err(Problem::OrdersElsewhere(OperatePort { address, node: self.node.clone() }));
+    fn check_port(&self, headers: &HeaderMap) -> Result<(), HttpError> {
+        if let Some(address) = self.operate_at {
+            return Err(HttpError::operate_at(OperatePort { address, node: self.node_id.clone() }));
         }
         match headers.get(NODE_HEADER) {
-            Some(meant) if *meant != self.node => Err(Problem::AnotherNode),
+            Some(meant) if *meant != self.node_id => Err(HttpError::ANOTHER_NODE),
             Some(_) | None => Ok(()),
         }
     }
@@ -176,19 +165,23 @@ impl Requester {
     }
 
     /// Checks that the user has `rights` in `namespace`, whether or not that exists.
-    pub(super) fn require(&self, rights: Rights, namespace: &str) -> Result<(), Problem> {
+    ///
+    /// # Errors
+    /// The response for a user who lacks them. The refusal is in the audit log.
+    pub fn require(&self, rights: Rights, namespace: &str) -> Result<(), HttpError> {
         check(&self.login, rights, namespace).map_err(|it| self.refused(it))
     }
 
     /// Whether the user has `rights` in `namespace`.
-    pub(super) fn has(&self, rights: Rights, namespace: &str) -> bool {
+    #[must_use]
+    pub fn has(&self, rights: Rights, namespace: &str) -> bool {
         check(&self.login, rights, namespace).is_ok()
     }
 
-    fn refused(&self, problem: Problem) -> Problem {
+    fn refused(&self, error: HttpError) -> HttpError {
         let request = route(&self.method, &self.uri);
-        audit::refused(self.from, Some(self.login.user.name()), &request, problem.message());
-        problem
+        audit::refused(self.from, Some(self.login.user.name()), &request, &error.message);
+        error
     }
 }
 
@@ -197,14 +190,16 @@ fn route(method: &Method, uri: &Uri) -> String {
     format!("{method} {}", uri.path().split('/').take(4).collect::<Vec<_>>().join("/"))
 }
 
-fn check(login: &Login, rights: Rights, namespace: &str) -> Result<(), Problem> {
+fn check(login: &Login, rights: Rights, namespace: &str) -> Result<(), HttpError> {
     let namespace = configured_name(namespace);
     if login.user.rights_in(namespace).contains(rights) {
         return Ok(());
     }
     let namespace: String = namespace.escape_default().take(64).collect();
-    let (user, grant) = (login.user.name().to_owned(), format!("{rights}:{namespace}"));
-    Err(Problem::NoRight { user, grant, has_password: login.has_password })
+    let message = format!("the user {} lacks the right {rights}:{namespace}", login.user.name());
+    // A client that has not logged in is asked to.
+    let status = if login.has_password { StatusCode::FORBIDDEN } else { StatusCode::UNAUTHORIZED };
+    Err(HttpError::new(status, "no_right", message))
 }
 
 /// Whether a browser sends the request for a page that names the node by a DNS name. The page's

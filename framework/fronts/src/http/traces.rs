@@ -6,35 +6,39 @@ use axum::extract::Request;
 use axum::http::Uri;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use peer_ring::Handle;
 use peer_ring::admin::parameter;
 use peer_ring::trace::Parent;
 use serde_json::{Value, json};
 
-use super::target::PREFIX;
-use crate::app::Kv;
+use super::app::AppPaths;
+use crate::node::Node;
 
 const EXPLAIN: &str = "explain";
 const ERROR_BYTES_MAX: usize = 64 * 1024;
 
 /// Runs a request, and traces it if it asks for that.
-pub(super) async fn run(node: &Handle<Kv>, request: Request, next: Next) -> Response {
+pub(super) async fn run(
+    node: &dyn Node,
+    paths: &AppPaths,
+    request: Request,
+    next: Next,
+) -> Response {
     if matches!(parameter(request.uri(), EXPLAIN), Some("" | "1" | "true"))
-        && request.uri().path().starts_with(PREFIX)
+        && paths.may_explain(request.uri())
     {
         return Box::pin(explain(node, request, next)).await;
     }
     let header = request.headers().get("traceparent");
     match header.and_then(|header| Parent::of_header(header.to_str().ok()?)) {
-        Some(parent) => Box::pin(node.as_part_of(parent, next.run(request))).await,
+        Some(parent) => node.as_part_of(parent, request, next).await,
         None => next.run(request).await,
     }
 }
 
 /// Answers with the request's status and error, and with the traces of its commands.
-async fn explain(node: &Handle<Kv>, mut request: Request, next: Next) -> Response {
+async fn explain(node: &dyn Node, mut request: Request, next: Next) -> Response {
     *request.uri_mut() = without_explain(request.uri());
-    let (response, traces) = node.traced(next.run(request)).await;
+    let (response, traces) = node.traced(request, next).await;
     let status = response.status();
     if traces.is_empty() && !status.is_success() {
         return response;

@@ -13,18 +13,18 @@ use super::{BUCKETS, Class, CommandCounts, Metrics};
 
 /// Exports the fronts' counters to a monitoring system.
 #[derive(Clone)]
-pub(crate) struct Shown(pub Vec<Arc<Metrics>>);
+pub(crate) struct MetricsExport(pub Vec<Arc<Metrics>>);
 
 /// A per-front metric: its name, help text, type and accessor.
 type FrontMetric = (&'static str, &'static str, MetricType, fn(&Metrics) -> &AtomicU64);
 
-impl fmt::Debug for Shown {
+impl fmt::Debug for MetricsExport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_list().entries(self.0.iter().map(|metrics| metrics.front)).finish()
     }
 }
 
-impl Collector for Shown {
+impl Collector for MetricsExport {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let lines: [FrontMetric; 4] = [
             ("kv_connections", "Clients' connections", MetricType::Gauge, |m| &m.open),
@@ -62,7 +62,7 @@ impl Collector for Shown {
     }
 }
 
-impl Shown {
+impl MetricsExport {
     fn encode_bytes(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
         let help = "Bytes from and to clients";
         let mut family = encoder.encode_descriptor("kv_bytes", help, None, MetricType::Counter)?;

@@ -5,19 +5,20 @@ use std::sync::Arc;
 use peer_ring::security::{DEFAULT_USER, Login, Rights, Users, Watched, audit};
 
 use super::clients::RegisteredClient;
-use super::refusal::{RequestRefusal, text};
-use super::request::Request;
-use crate::fronts::RedisCommand;
-use crate::fronts::metrics::Class;
+use super::command::RedisCommand;
 use crate::namespace::Namespace;
-use crate::redis::command::Name;
+use crate::resp::arguments::text;
+use crate::resp::flags::Flags;
+use crate::resp::refusal::Refusal;
+use crate::resp::request::Request;
+use crate::resp::spec::{CommandSpec, Need};
 
-/// How much of an order is logged: its first words, and the first bytes of each.
+/// How much of an admin operation is logged: its first words, and the first bytes of each.
 const LOGGED_WORDS_MAX: usize = 16;
 const LOGGED_BYTES_MAX: usize = 64;
 
 /// One client's login, and its rights in the front's namespace.
-pub(super) struct Access {
+pub struct Access {
     users: Watched<Users>,
     namespace: Namespace,
     client: Arc<RegisteredClient>,
@@ -54,7 +55,7 @@ impl Access {
     }
 
     /// Its rights in the front's namespace.
-    pub(super) fn rights(&self) -> Rights {
+    pub fn rights(&self) -> Rights {
         self.rights
     }
 
@@ -63,36 +64,35 @@ impl Access {
     }
 
     /// Whether it is logged in with a password that holds.
-    pub(super) fn has_password(&self) -> bool {
+    pub fn has_password(&self) -> bool {
         self.login.as_ref().is_some_and(|login| login.has_password)
     }
 
+    #[inline]
     pub(super) fn is_logged_in(&self) -> bool {
         self.login.is_some()
     }
 
     /// Runs `AUTH`.
-    pub(super) fn auth(&mut self, request: &Request) -> Result<(), RequestRefusal> {
+    pub fn auth(&mut self, request: &Request) -> Result<(), Refusal> {
         let default = DEFAULT_USER.as_bytes();
         match (request.get(1), request.get(2), request.count()) {
             (Some(password), _, 2) => match self.users.current().find(default) {
-                Some(user) if user.is_open() && !user.has_password() => {
-                    Err(RequestRefusal::NoPassword)
-                }
+                Some(user) if user.is_open() && !user.has_password() => Err(Refusal::NoPassword),
                 Some(_) | None => self.log_in(default, password),
             },
             (Some(name), Some(password), 3) => self.log_in(name, password),
-            _ => Err(RequestRefusal::Syntax),
+            _ => Err(Refusal::Syntax),
         }
     }
 
     /// Logs in. After a wrong password the client stays who it was.
-    pub(super) fn log_in(&mut self, name: &[u8], password: &[u8]) -> Result<(), RequestRefusal> {
+    pub(super) fn log_in(&mut self, name: &[u8], password: &[u8]) -> Result<(), Refusal> {
         let users = self.users.current();
         let Some(login) = users.log_in(name, password) else {
             let known = users.find(name).map(|user| user.name());
             audit::refused(self.client.address(), known, "auth", "wrong user or password");
-            return Err(RequestRefusal::WrongPassword);
+            return Err(Refusal::WrongPassword);
         };
         self.set(Some(login));
         Ok(())
@@ -102,22 +102,17 @@ impl Access {
         self.set(self.users.current().anonymous());
     }
 
-    /// Checks that the client may run a request, and returns the rights that it needs.
+    /// Checks that the client may run one of the front's own commands.
     #[inline]
-    pub(super) fn check(&self, name: Name, request: &Request) -> Result<Rights, RequestRefusal> {
-        let needed = needed(name, request);
-        if self.login.is_none() || !self.rights.contains(needed) {
-            self.refuse_unless_open(name, needed)?;
+    pub fn check(&self, spec: &CommandSpec, need: Need) -> Result<(), Refusal> {
+        if self.login.is_none() || !self.rights.contains(need.into()) {
+            return self.refuse_unless_open(spec, need.into());
         }
-        Ok(needed)
+        Ok(())
     }
 
     /// Checks that the client may run a command of a module.
-    pub(super) fn check_module(
-        &self,
-        module: &str,
-        command: &dyn RedisCommand,
-    ) -> Result<(), RequestRefusal> {
+    pub fn check_module(&self, module: &str, command: &dyn RedisCommand) -> Result<(), Refusal> {
         let needed = command.rights();
         if self.has(needed, module) {
             Ok(())
@@ -126,32 +121,32 @@ impl Access {
         }
     }
 
-    /// Logs an order that is about to run.
-    pub(super) fn log_order(&self, name: Name, request: &Request) {
+    /// Logs an admin operation that is about to run.
+    pub fn log_operation(&self, spec: &CommandSpec, request: &Request) {
         // The value that `CONFIG SET` is given may be a password.
-        let words = request.iter().take(if name == Name::Config { 3 } else { LOGGED_WORDS_MAX });
+        let words = request.iter().take(if spec.name == "config" { 3 } else { LOGGED_WORDS_MAX });
         let words: Vec<_> = words.map(|word| text(word, LOGGED_BYTES_MAX)).collect();
         audit::ordered(self.client.address(), &self.client.user(), &words.join(" "));
     }
 
     #[cold]
-    fn refuse_unless_open(&self, name: Name, needed: Rights) -> Result<(), RequestRefusal> {
-        if matches!(name, Name::Auth | Name::Hello | Name::Quit | Name::Reset) {
+    fn refuse_unless_open(&self, spec: &CommandSpec, needed: Rights) -> Result<(), Refusal> {
+        if spec.flags.has(Flags::NO_AUTH) {
             return Ok(());
         }
-        Err(self.refusal(name.row().name, needed, self.namespace.name()))
+        Err(self.refusal(spec.name, needed, self.namespace.name()))
     }
 
     #[cold]
-    fn refusal(&self, command: &'static str, needed: Rights, namespace: &str) -> RequestRefusal {
+    fn refusal(&self, command: &'static str, needed: Rights, namespace: &str) -> Refusal {
         let from = self.client.address();
         let Some(Login { user, .. }) = &self.login else {
             audit::refused(from, None, command, "not logged in");
-            return RequestRefusal::NotLoggedIn;
+            return Refusal::NotLoggedIn;
         };
         let grant = format!("{needed}:{namespace}");
         audit::refused(from, Some(user.name()), command, format_args!("it needs {grant}"));
-        RequestRefusal::NoRight { user: user.name().to_owned(), command, grant }
+        Refusal::NoRight { user: user.name().to_owned(), command, grant }
     }
 
     fn set(&mut self, login: Option<Login>) {
@@ -162,54 +157,15 @@ impl Access {
     }
 }
 
-/// The rights that a request needs. Every user may run one that needs none.
-#[inline]
-fn needed(name: Name, request: &Request) -> Rights {
-    let is_one_of = |subcommands: &[&[u8]]| {
-        let given = request.get(1).unwrap_or_default();
-        subcommands.iter().any(|it| given.eq_ignore_ascii_case(it))
-    };
-    match (name, name.row().class) {
-        (Name::Flushall | Name::Flushdb, _) => Rights::OPERATE,
-        // These show the value that they change, or copy it.
-        (
-            Name::Getdel
-            | Name::Getex
-            | Name::Getset
-            | Name::Incr
-            | Name::Incrby
-            | Name::Incrbyfloat
-            | Name::Decr
-            | Name::Decrby
-            | Name::Setbit
-            | Name::Copy
-            | Name::Rename
-            | Name::Renamenx
-            | Name::Eval
-            | Name::Evalsha,
-            _,
-        ) => Rights::READ | Rights::WRITE,
-        (Name::Set, _) if request.iter().skip(3).any(|it| it.eq_ignore_ascii_case(b"GET")) => {
-            Rights::READ | Rights::WRITE
+impl From<Need> for Rights {
+    #[inline]
+    fn from(need: Need) -> Self {
+        match need {
+            Need::Nothing => Self::NONE,
+            Need::Read => Self::READ,
+            Need::Write => Self::WRITE,
+            Need::ReadWrite => Self::READ | Self::WRITE,
+            Need::Operate => Self::OPERATE,
         }
-        (Name::Zadd, _)
-            if request.iter().skip(2).take(6).any(|it| it.eq_ignore_ascii_case(b"INCR")) =>
-        {
-            Rights::READ | Rights::WRITE
-        }
-        (_, Class::Write) if name.row().group.is_of_collections() && !name.is_blind() => {
-            Rights::READ | Rights::WRITE
-        }
-        (Name::Script, _) if is_one_of(&[b"FLUSH"]) => Rights::OPERATE,
-        (Name::Script, _) => Rights::READ,
-        (_, Class::Read | Class::Sweep) => Rights::READ,
-        (_, Class::Write) => Rights::WRITE,
-        (Name::Client, _) if is_one_of(&[b"KILL", b"LIST"]) => Rights::OPERATE,
-        (Name::Client, _) if request.iter().skip(3).any(|it| it.eq_ignore_ascii_case(b"BCAST")) => {
-            Rights::READ
-        }
-        (Name::Acl, _) if is_one_of(&[b"LIST", b"USERS"]) => Rights::OPERATE,
-        (Name::Config, _) if is_one_of(&[b"SET"]) => Rights::OPERATE,
-        (_, Class::Local) => Rights::NONE,
     }
 }

@@ -1,19 +1,17 @@
 //! `COMMAND`: command metadata for clients and proxies.
 
-use super::help::{Usage, say_help};
-use super::refusal::{RequestRefusal, text};
-use super::reply::Writer;
-use super::request::Request;
-use crate::fronts::metrics::Class;
+use super::help::{Usage, write_help};
+use crate::class::Class;
 use crate::glob;
-use crate::redis::command::{ALL, CommandGroup, CommandSpec, KeyPositions, Name};
-use crate::redis::parse::Arguments;
-
-/// The maximum length of client input quoted in an error.
-const REPEATED_BYTES_MAX: usize = 128;
+use crate::resp::arguments::{Arguments, quoted};
+use crate::resp::flags::Flags;
+use crate::resp::refusal::Refusal;
+use crate::resp::reply::Writer;
+use crate::resp::request::Request;
+use crate::resp::spec::{CommandGroup, CommandSpec, KeyPositions};
 
 /// The Redis categories that have commands here.
-pub(super) const CATEGORIES: [&str; 17] = [
+pub const CATEGORIES: [&str; 17] = [
     "@keyspace",
     "@read",
     "@write",
@@ -33,6 +31,30 @@ pub(super) const CATEGORIES: [&str; 17] = [
     "@scripting",
 ];
 
+/// Redis's flags, in its order.
+const FLAGS: [(Flags, &str); 12] = [
+    (Flags::DENYOOM, "denyoom"),
+    (Flags::NOSCRIPT, "noscript"),
+    (Flags::BLOCKING, "blocking"),
+    (Flags::LOADING, "loading"),
+    (Flags::STALE, "stale"),
+    (Flags::SKIP_MONITOR, "skip_monitor"),
+    (Flags::SKIP_SLOWLOG, "skip_slowlog"),
+    (Flags::FAST, "fast"),
+    (Flags::NO_AUTH, "no_auth"),
+    (Flags::NO_MANDATORY_KEYS, "no_mandatory_keys"),
+    (Flags::ALLOW_BUSY, "allow_busy"),
+    (Flags::MOVABLEKEYS, "movablekeys"),
+];
+
+/// How to split a request of several keys, and whether the reply is nondeterministic.
+const TIPS: [(Flags, &str); 4] = [
+    (Flags::MULTI_SHARD, "request_policy:multi_shard"),
+    (Flags::AGG_SUM, "response_policy:agg_sum"),
+    (Flags::ALL_SUCCEEDED, "response_policy:all_succeeded"),
+    (Flags::NONDETERMINISTIC, "nondeterministic_output"),
+];
+
 const HELP: [Usage; 9] = [
     ("(nothing)", "Details of all commands, as INFO returns them."),
     ("COUNT", "How many commands there are."),
@@ -48,92 +70,97 @@ const HELP: [Usage; 9] = [
     ),
 ];
 
-/// Answers `COMMAND`.
+/// Answers `COMMAND` at a port that has the commands `all`.
 ///
 /// # Errors
-/// [`RequestRefusal`] if the request is rejected. No reply has been written.
-pub(super) fn say_command(
+/// [`Refusal`] if the request is rejected. No reply has been written.
+pub fn write_command(
     request: &Request,
+    all: &[CommandSpec],
     writer: &mut Writer<'_>,
-) -> Result<(), RequestRefusal> {
+) -> Result<(), Refusal> {
     let Some(given) = request.get(1) else {
-        say_rows(&asked_for(request), writer);
+        write_rows(&asked_for(request, all), writer);
         return Ok(());
     };
     let subcommand = String::from_utf8_lossy(given).to_ascii_uppercase();
     match &subcommand[..] {
         "COUNT" if request.count() > 2 => {
-            return Err(RequestRefusal::WrongArity { command: "command|count" });
+            return Err(Refusal::WrongArity { command: "command|count" });
         }
-        "COUNT" => writer.integer(i64::try_from(ALL.len()).unwrap_or(i64::MAX)),
-        "DOCS" => say_docs(asked_for(request).into_iter().flatten(), writer),
-        "GETKEYS" => say_keys(request, "command|getkeys", false, writer)?,
-        "GETKEYSANDFLAGS" => say_keys(request, "command|getkeysandflags", true, writer)?,
-        "HELP" => say_help(request, "command|help", &HELP, writer)?,
-        "INFO" => say_rows(&asked_for(request), writer),
+        "COUNT" => writer.integer(i64::try_from(all.len()).unwrap_or(i64::MAX)),
+        "DOCS" => write_docs(asked_for(request, all).into_iter().flatten(), writer),
+        "GETKEYS" => write_keys(request, all, "command|getkeys", false, writer)?,
+        "GETKEYSANDFLAGS" => write_keys(request, all, "command|getkeysandflags", true, writer)?,
+        "HELP" => write_help(request, "command|help", &HELP, writer)?,
+        "INFO" => write_rows(&asked_for(request, all), writer),
         "LIST" => {
-            let names = listed(request)?;
-            writer.array(names.len());
-            for name in names {
-                writer.bulk(name.row().name.as_bytes());
+            let specs = listed(request, all)?;
+            writer.array(specs.len());
+            for spec in specs {
+                writer.bulk(spec.name.as_bytes());
             }
         }
         _ => {
-            let given = text(given, REPEATED_BYTES_MAX);
-            return Err(RequestRefusal::UnknownSubcommand { command: "COMMAND", given });
+            let given = quoted(given);
+            return Err(Refusal::UnknownSubcommand { command: "COMMAND", given });
         }
     }
     Ok(())
 }
 
 /// The commands whose names follow the subcommand; all of them when none do.
-fn asked_for(request: &Request) -> Vec<Option<Name>> {
+fn asked_for<'a>(request: &Request, all: &'a [CommandSpec]) -> Vec<Option<&'a CommandSpec>> {
     if request.count() <= 2 {
-        return ALL.iter().copied().map(Some).collect();
+        return all.iter().map(Some).collect();
     }
-    request.iter().skip(2).map(Name::find).collect()
+    request.iter().skip(2).map(|name| find(name, all)).collect()
+}
+
+fn find<'a>(name: &[u8], all: &'a [CommandSpec]) -> Option<&'a CommandSpec> {
+    all.iter().find(|spec| spec.is_named(name))
 }
 
 /// The commands that `LIST` asks for.
-fn listed(request: &Request) -> Result<Vec<Name>, RequestRefusal> {
-    let all = ALL.iter().copied();
+fn listed<'a>(request: &Request, all: &'a [CommandSpec]) -> Result<Vec<&'a CommandSpec>, Refusal> {
     if request.count() == 2 {
-        return Ok(all.collect());
+        return Ok(all.iter().collect());
     }
     let option = |at: usize| request.get(at).unwrap_or_default().to_ascii_uppercase();
     if request.count() != 5 || option(2) != b"FILTERBY" {
-        return Err(RequestRefusal::Syntax);
+        return Err(Refusal::Syntax);
     }
     let wanted = request.get(4).unwrap_or_default().to_ascii_lowercase();
     match &option(3)[..] {
         b"PATTERN" => {
-            Ok(all.filter(|name| glob::matches(&wanted, name.row().name.as_bytes())).collect())
+            Ok(all.iter().filter(|spec| glob::matches(&wanted, spec.name.as_bytes())).collect())
         }
-        b"ACLCAT" => Ok(commands_in(&wanted)),
-        // There are no modules.
+        b"ACLCAT" => Ok(commands_in(&wanted, all)),
+        // No library is loaded as a module of Redis.
         b"MODULE" => Ok(Vec::new()),
-        _ => Err(RequestRefusal::Syntax),
+        _ => Err(Refusal::Syntax),
     }
 }
 
-fn say_keys(
+fn write_keys(
     request: &Request,
+    all: &[CommandSpec],
     command: &'static str,
     has_flags: bool,
     writer: &mut Writer<'_>,
-) -> Result<(), RequestRefusal> {
+) -> Result<(), Refusal> {
     let Some(given) = request.get(2).filter(|_| request.count() > 3) else {
-        return Err(RequestRefusal::WrongArity { command });
+        return Err(Refusal::WrongArity { command });
     };
-    let name = Name::find(given).ok_or(RequestRefusal::InvalidCommand)?;
-    if name.row().keys == KeyPositions::None {
-        return Err(RequestRefusal::NoKeys);
+    let spec = find(given, all).ok_or(Refusal::InvalidCommand)?;
+    if spec.keys == KeyPositions::None {
+        return Err(Refusal::NoKeys);
     }
-    if !name.takes(request.count() - 2) {
-        return Err(RequestRefusal::InvalidArity);
+    if !spec.takes(request.count() - 2) {
+        return Err(Refusal::InvalidArity);
     }
     let words = request.all(2..request.count());
-    let keys: Vec<_> = name.row().keys.of(&words[..]).map(|at| &words[at]).collect();
+    let keys: Vec<_> = spec.keys.of(&words[..]).map(|at| &words[at]).collect();
     writer.array(keys.len());
     for key in keys {
         if has_flags {
@@ -141,29 +168,28 @@ fn say_keys(
         }
         writer.bulk(key);
         if has_flags {
-            say_set(access(name), writer);
+            write_set(access(spec), writer);
         }
     }
     Ok(())
 }
 
-fn say_rows(names: &[Option<Name>], writer: &mut Writer<'_>) {
-    writer.array(names.len());
-    for name in names {
-        match name {
-            Some(name) => say_row(*name, writer),
+fn write_rows(specs: &[Option<&CommandSpec>], writer: &mut Writer<'_>) {
+    writer.array(specs.len());
+    for spec in specs {
+        match spec {
+            Some(spec) => write_row(spec, writer),
             None => writer.null(),
         }
     }
 }
 
-fn say_row(name: Name, writer: &mut Writer<'_>) {
-    let row = name.row();
+fn write_row(spec: &CommandSpec, writer: &mut Writer<'_>) {
     writer.array(10);
-    writer.bulk(row.name.as_bytes());
-    writer.integer(row.arity.into());
-    say_set(&flags(name), writer);
-    let [first, last, step] = match row.keys {
+    writer.bulk(spec.name.as_bytes());
+    writer.integer(spec.arity.into());
+    write_set(&flags(spec), writer);
+    let [first, last, step] = match spec.keys {
         KeyPositions::None
         | KeyPositions::Second
         | KeyPositions::Counted
@@ -178,8 +204,8 @@ fn say_row(name: Name, writer: &mut Writer<'_>) {
     for number in [first, last, step] {
         writer.integer(number);
     }
-    say_set(&categories(name).collect::<Vec<_>>(), writer);
-    let tips = tips(name);
+    write_set(&categories(spec).collect::<Vec<_>>(), writer);
+    let tips: Vec<_> = named(spec.flags, &TIPS).collect();
     writer.set(tips.len());
     for tip in tips {
         writer.bulk(tip.as_bytes());
@@ -189,8 +215,8 @@ fn say_row(name: Name, writer: &mut Writer<'_>) {
     } else {
         writer.set(1);
         // A key specification counts from the first key; the command's entry counts from the name.
-        say_key_specification(
-            access(name),
+        write_key_specification(
+            access(spec),
             if last < 0 { last } else { last - first },
             step,
             writer,
@@ -200,7 +226,7 @@ fn say_row(name: Name, writer: &mut Writer<'_>) {
     writer.set(0);
 }
 
-fn say_set(words: &[&str], writer: &mut Writer<'_>) {
+fn write_set(words: &[&str], writer: &mut Writer<'_>) {
     writer.set(words.len());
     for word in words {
         writer.simple(word);
@@ -208,10 +234,10 @@ fn say_set(words: &[&str], writer: &mut Writer<'_>) {
 }
 
 /// Writes the key positions as a Redis 7 key specification.
-fn say_key_specification(access: &[&str], last: i64, step: i64, writer: &mut Writer<'_>) {
+fn write_key_specification(access: &[&str], last: i64, step: i64, writer: &mut Writer<'_>) {
     writer.map(3);
     writer.bulk(b"flags");
-    say_set(access, writer);
+    write_set(access, writer);
     let find: [(&str, i64); 3] = [("lastkey", last), ("keystep", step), ("limit", 0)];
     for (part, kind, numbers) in
         [("begin_search", "index", &[("index", 1)][..]), ("find_keys", "range", &find)]
@@ -230,135 +256,81 @@ fn say_key_specification(access: &[&str], last: i64, step: i64, writer: &mut Wri
 }
 
 /// What a command does to its keys.
-fn access(name: Name) -> &'static [&'static str] {
-    match name {
-        Name::Del | Name::Unlink => &["RM", "delete"],
-        Name::Exists | Name::Strlen | Name::Type | Name::Watch => &["RO"],
-        Name::Getdel => &["RW", "access", "delete"],
-        Name::Set | Name::Setex | Name::Psetex | Name::Mset => &["OW", "update"],
-        _ if name.row().class == Class::Write => &["RW", "update"],
+fn access(spec: &CommandSpec) -> &'static [&'static str] {
+    match spec.flags {
+        flags if flags.has(Flags::DELETES) => &["RM", "delete"],
+        flags if flags.has(Flags::PROBES) => &["RO"],
+        flags if flags.has(Flags::TAKES) => &["RW", "access", "delete"],
+        flags if flags.has(Flags::OVERWRITES) => &["OW", "update"],
+        _ if spec.class == Class::Write => &["RW", "update"],
         _ => &["RO", "access"],
     }
 }
 
 /// A command's Redis flags.
-fn flags(name: Name) -> Vec<&'static str> {
-    let mut flags = match name.row().class {
-        _ if matches!(
-            name,
-            Name::Watch | Name::Eval | Name::Evalsha | Name::Memory | Name::Object
-        ) =>
-        {
-            Vec::new()
-        }
-        Class::Read | Class::Sweep => vec!["readonly"],
-        Class::Write => vec!["write"],
-        Class::Local => Vec::new(),
-    };
-    flags.extend_from_slice(match name {
-        Name::Set
-        | Name::Setex
-        | Name::Psetex
-        | Name::Mset
-        | Name::Msetnx
-        | Name::Setbit
-        | Name::Setrange
-        | Name::Copy => &["denyoom"],
-        Name::Append
-        | Name::Decr
-        | Name::Decrby
-        | Name::Getset
-        | Name::Incr
-        | Name::Incrby
-        | Name::Incrbyfloat
-        | Name::Setnx => &["denyoom", "fast"],
-        Name::Eval | Name::Evalsha | Name::EvalRo | Name::EvalshaRo => {
-            &["noscript", "stale", "skip_monitor", "no_mandatory_keys", "movablekeys"]
-        }
-        Name::Auth | Name::Hello | Name::Quit | Name::Reset => {
-            &["noscript", "loading", "stale", "fast", "no_auth", "allow_busy"]
-        }
-        Name::Multi | Name::Discard | Name::Watch | Name::Unwatch => {
-            &["noscript", "loading", "stale", "fast", "allow_busy"]
-        }
-        Name::Exec => &["noscript", "loading", "stale", "skip_slowlog"],
-        Name::Echo | Name::Select | Name::Time => &["loading", "stale", "fast"],
-        Name::Command | Name::Info => &["loading", "stale"],
-        Name::Acl
-        | Name::Client
-        | Name::Config
-        | Name::Del
-        | Name::Flushall
-        | Name::Flushdb
-        | Name::Scan
-        | Name::Bitcount
-        | Name::Getrange
-        | Name::Keys
-        | Name::Memory
-        | Name::Object
-        | Name::Randomkey
-        | Name::Rename
-        | Name::Script => &[],
-        _ if name.row().group.is_of_collections() => name.row().flags,
-        _ => &["fast"],
-    });
-    flags
+fn flags(spec: &CommandSpec) -> Vec<&'static str> {
+    class_flag(spec).into_iter().chain(named(spec.flags, &FLAGS)).collect()
 }
 
-/// A command's Redis categories.
-fn categories(name: Name) -> impl Iterator<Item = &'static str> {
-    let CommandSpec { group, .. } = *name.row();
-    let is_flush = matches!(name, Name::Flushall | Name::Flushdb);
-    let is_fast = flags(name).contains(&"fast");
-    let is_in = move |category: &&str| match *category {
-        "@keyspace" => group == CommandGroup::Generic || is_flush || name == Name::Dbsize,
-        "@read" => flags(name).contains(&"readonly") && group != CommandGroup::Scripting,
-        "@write" => flags(name).contains(&"write"),
-        "@string" => group == CommandGroup::String,
-        "@bitmap" => group == CommandGroup::Bitmap,
-        "@scripting" => group == CommandGroup::Scripting,
-        "@set" => group == CommandGroup::Set,
-        "@sortedset" => group == CommandGroup::SortedSet,
-        "@list" => group == CommandGroup::List,
-        "@hash" => group == CommandGroup::Hash,
-        "@stream" => group == CommandGroup::Stream,
-        "@blocking" => flags(name).contains(&"blocking"),
-        "@fast" => is_fast,
-        "@slow" => !is_fast,
-        "@dangerous" => is_flush || matches!(name, Name::Info | Name::Keys),
-        "@connection" => group == CommandGroup::Connection && name != Name::Client,
-        _ => group == CommandGroup::Transactions,
-    };
-    CATEGORIES.into_iter().filter(is_in)
-}
-
-/// The commands in a category, which is named without its `@`.
-pub(super) fn commands_in(category: &[u8]) -> Vec<Name> {
-    let is_named = |it: &str| it.as_bytes()[1..].eq_ignore_ascii_case(category);
-    ALL.iter().copied().filter(|name| categories(*name).any(is_named)).collect()
-}
-
-/// A command's tips: how to split a multi-key request, and whether the reply is nondeterministic.
-fn tips(name: Name) -> &'static [&'static str] {
-    match name {
-        Name::Del | Name::Unlink | Name::Exists | Name::Touch => {
-            &["request_policy:multi_shard", "response_policy:agg_sum"]
-        }
-        Name::Mget => &["request_policy:multi_shard"],
-        Name::Ttl | Name::Pttl | Name::Time => &["nondeterministic_output"],
-        Name::Mset => &["request_policy:multi_shard", "response_policy:all_succeeded"],
-        _ => &[],
+fn class_flag(spec: &CommandSpec) -> Option<&'static str> {
+    match spec.class {
+        _ if spec.flags.has(Flags::NO_CLASS) => None,
+        Class::Read | Class::Sweep => Some("readonly"),
+        Class::Write => Some("write"),
+        Class::Local => None,
     }
 }
 
-fn say_docs(names: impl Iterator<Item = Name>, writer: &mut Writer<'_>) {
-    let rows: Vec<_> = names.map(Name::row).collect();
-    writer.map(rows.len());
-    for row in rows {
-        writer.bulk(row.name.as_bytes());
-        writer.map(3);
-        let group = row.group.as_str();
-        for (name, value) in [("summary", row.summary), ("since", row.since), ("group", group)] {
+fn named(flags: Flags, names: &[(Flags, &'static str)]) -> impl Iterator<Item = &'static str> {
+    names.iter().filter(move |(flag, _)| flags.has(*flag)).map(|(_, name)| *name)
+}
+
+/// A command's Redis categories.
+fn categories(spec: &CommandSpec) -> impl Iterator<Item = &'static str> {
+    let CommandSpec { group, flags, .. } = *spec;
+    let of_group = match group {
+        CommandGroup::Bitmap => Some("@bitmap"),
+        CommandGroup::Scripting => Some("@scripting"),
+        CommandGroup::Connection => Some("@connection"),
+        CommandGroup::Generic => Some("@keyspace"),
+        CommandGroup::String => Some("@string"),
+        CommandGroup::Transactions => Some("@transaction"),
+        CommandGroup::List => Some("@list"),
+        CommandGroup::Hash => Some("@hash"),
+        CommandGroup::Set => Some("@set"),
+        CommandGroup::SortedSet => Some("@sortedset"),
+        CommandGroup::Stream => Some("@stream"),
+        CommandGroup::Server | CommandGroup::Module => None,
+    };
+    let reads = class_flag(spec) == Some("readonly") && group != CommandGroup::Scripting;
+    let own = [
+        of_group.filter(|_| !flags.has(Flags::NO_CATEGORY)),
+        reads.then_some("@read"),
+        (class_flag(spec) == Some("write")).then_some("@write"),
+        Some(if flags.has(Flags::FAST) { "@fast" } else { "@slow" }),
+        flags.has(Flags::KEYSPACE).then_some("@keyspace"),
+        flags.has(Flags::BLOCKING).then_some("@blocking"),
+        flags.has(Flags::DANGEROUS).then_some("@dangerous"),
+    ];
+    CATEGORIES.into_iter().filter(move |category| own.contains(&Some(*category)))
+}
+
+/// The commands in a category, which is named without its `@`.
+pub fn commands_in<'a>(category: &[u8], all: &'a [CommandSpec]) -> Vec<&'a CommandSpec> {
+    let is_named = |it: &str| it.as_bytes()[1..].eq_ignore_ascii_case(category);
+    all.iter().filter(|spec| categories(spec).any(is_named)).collect()
+}
+
+fn write_docs<'a>(specs: impl Iterator<Item = &'a CommandSpec>, writer: &mut Writer<'_>) {
+    let specs: Vec<_> = specs.collect();
+    writer.map(specs.len());
+    for spec in specs {
+        writer.bulk(spec.name.as_bytes());
+        let fields =
+            [("summary", spec.summary), ("since", spec.since), ("group", spec.group.as_str())];
+        let fields: Vec<_> = fields.into_iter().filter(|(_, value)| !value.is_empty()).collect();
+        writer.map(fields.len());
+        for (name, value) in fields {
             writer.bulk(name.as_bytes());
             writer.bulk(value.as_bytes());
         }

@@ -4,17 +4,14 @@
 //! Subcommands that start one are rejected, so that no client relies on an effect that never
 //! happens.
 
-use super::Front;
 use super::clients::{Clients, RegisteredClient, checked_name};
-use super::help::{Usage, say_help};
-use super::kill::say_kill;
-use super::refusal::{RequestRefusal, text};
-use super::reply::Writer;
-use super::request::Request;
-use crate::redis::times::integer;
-
-/// The maximum length of client input quoted in an error.
-const REPEATED_BYTES_MAX: usize = 128;
+use super::front::RedisFront;
+use super::help::{Usage, write_help};
+use super::kill::write_kill;
+use crate::resp::arguments::{integer, quoted};
+use crate::resp::refusal::Refusal;
+use crate::resp::reply::Writer;
+use crate::resp::request::Request;
 
 /// The subcommands, with their names in Redis's errors and their arity. The arity counts the
 /// command and subcommand names; a negative arity is a minimum.
@@ -67,24 +64,24 @@ const HELP: [Usage; 16] = [
 /// Answers `CLIENT`.
 ///
 /// # Errors
-/// [`RequestRefusal`] if the request is rejected. No reply has been written.
-pub(super) fn say_client(
+/// [`Refusal`] if the request is rejected. No reply has been written.
+pub fn write_client(
     request: &Request,
     client: &RegisteredClient,
-    front: &Front,
+    front: &RedisFront,
     writer: &mut Writer<'_>,
-) -> Result<(), RequestRefusal> {
+) -> Result<(), Refusal> {
     let given = request.get(1).unwrap_or_default();
     let is_given = |row: &(&str, &str, i8)| given.eq_ignore_ascii_case(row.0.as_bytes());
     let Some(at) = SUBCOMMANDS.iter().position(is_given) else {
-        let given = text(given, REPEATED_BYTES_MAX);
-        return Err(RequestRefusal::UnknownSubcommand { command: "CLIENT", given });
+        let given = quoted(given);
+        return Err(Refusal::UnknownSubcommand { command: "CLIENT", given });
     };
     client.asks_for(at);
     let (subcommand, command, arity) = SUBCOMMANDS[at];
     let wanted = usize::from(arity.unsigned_abs());
     if request.count() < wanted || (arity > 0 && request.count() > wanted) {
-        return Err(RequestRefusal::WrongArity { command });
+        return Err(Refusal::WrongArity { command });
     }
     let argument = request.get(2).unwrap_or_default();
     let is = |word: &str| argument.eq_ignore_ascii_case(word.as_bytes());
@@ -104,7 +101,7 @@ pub(super) fn say_client(
         }
         "INFO" => writer.verbatim(&client.line()),
         "LIST" => writer.verbatim(&list(request, &front.clients)?),
-        "HELP" => say_help(request, command, &HELP, writer)?,
+        "HELP" => write_help(request, command, &HELP, writer)?,
         "NO-EVICT" | "NO-TOUCH" if is("on") || is("off") => writer.simple("OK"),
         "REPLY" if is("on") => writer.simple("OK"),
         "TRACKING" => {
@@ -119,8 +116,8 @@ pub(super) fn say_client(
         }
         "UNPAUSE" => writer.simple("OK"),
         "REPLY" if is("off") || is("skip") => return Err(unsupported("CLIENT REPLY OFF")),
-        "NO-EVICT" | "NO-TOUCH" | "REPLY" => return Err(RequestRefusal::Syntax),
-        "PAUSE" => match integer(argument).map_err(|_| RequestRefusal::TimeoutNotAnInteger)? {
+        "NO-EVICT" | "NO-TOUCH" | "REPLY" => return Err(Refusal::Syntax),
+        "PAUSE" => match integer(argument).map_err(|_| Refusal::TimeoutNotAnInteger)? {
             0 => writer.simple("OK"),
             _ => return Err(unsupported("CLIENT PAUSE")),
         },
@@ -130,24 +127,24 @@ pub(super) fn say_client(
             }
             writer.integer(0);
         }
-        "TRACKINGINFO" => client.tracking().say_info(writer),
+        "TRACKINGINFO" => client.tracking().write_info(writer),
         "GETREDIR" => writer.integer(client.tracking().redirection()),
         "CACHING" => {
             client.tracking().check_caching(argument)?;
             writer.simple("OK");
         }
         // Only KILL remains.
-        _ => say_kill(request, client, front, writer)?,
+        _ => write_kill(request, client, front, writer)?,
     }
     Ok(())
 }
 
-fn unsupported(command: &'static str) -> RequestRefusal {
-    RequestRefusal::Unsupported { command }
+fn unsupported(command: &'static str) -> Refusal {
+    Refusal::Unsupported { command }
 }
 
 /// The clients that `LIST` asks for, a line each.
-fn list(request: &Request, clients: &Clients) -> Result<String, RequestRefusal> {
+fn list(request: &Request, clients: &Clients) -> Result<String, Refusal> {
     let given = |at: usize| request.get(at).unwrap_or_default();
     let is = |at: usize, word: &str| given(at).eq_ignore_ascii_case(word.as_bytes());
     match request.count() {
@@ -157,34 +154,28 @@ fn list(request: &Request, clients: &Clients) -> Result<String, RequestRefusal> 
             match is(3, "normal") || is(3, "pubsub") {
                 true => Ok(clients.list(|client| client.is_subscribed() == is(3, "pubsub"))),
                 false if others.iter().any(|kind| is(3, kind)) => Ok(String::new()),
-                false => Err(RequestRefusal::UnknownClientType {
-                    given: text(given(3), REPEATED_BYTES_MAX),
-                }),
+                false => Err(Refusal::UnknownClientType { given: quoted(given(3)) }),
             }
         }
         4.. if is(2, "ID") => {
             let ids = request.iter().skip(3).map(|id| u64::try_from(integer(id).ok()?).ok());
-            let ids = ids.collect::<Option<Vec<_>>>().ok_or(RequestRefusal::InvalidClientId)?;
+            let ids = ids.collect::<Option<Vec<_>>>().ok_or(Refusal::InvalidClientId)?;
             Ok(clients.list(|client| ids.contains(&client.id())))
         }
-        _ => Err(RequestRefusal::Syntax),
+        _ => Err(Refusal::Syntax),
     }
 }
 
-fn set_info(
-    client: &RegisteredClient,
-    attribute: &[u8],
-    value: &[u8],
-) -> Result<(), RequestRefusal> {
+fn set_info(client: &RegisteredClient, attribute: &[u8], value: &[u8]) -> Result<(), Refusal> {
     let is = |name: &str| attribute.eq_ignore_ascii_case(name.as_bytes());
     if is("lib-name") {
-        let problem = RequestRefusal::ClientAttributeValue { name: "lib-name" };
+        let problem = Refusal::ClientAttributeValue { name: "lib-name" };
         client.set_library(checked_name(value).map_err(|_| problem)?);
     } else if is("lib-ver") {
-        let problem = RequestRefusal::ClientAttributeValue { name: "lib-ver" };
+        let problem = Refusal::ClientAttributeValue { name: "lib-ver" };
         client.set_library_version(checked_name(value).map_err(|_| problem)?);
     } else {
-        return Err(RequestRefusal::ClientAttribute { given: text(attribute, REPEATED_BYTES_MAX) });
+        return Err(Refusal::ClientAttribute { given: quoted(attribute) });
     }
     Ok(())
 }

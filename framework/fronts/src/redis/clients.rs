@@ -10,32 +10,33 @@ use std::time::Instant;
 use tokio::sync::oneshot;
 
 use super::client::SUBCOMMANDS;
-use super::refusal::RequestRefusal;
-use super::reply::Protocol;
 use super::tracking::{Tracking, TrackingMode};
-use crate::redis::command::{ALL, Name};
+use crate::resp::refusal::Refusal;
+use crate::resp::reply::Protocol;
 
 /// The clients of one front.
-#[derive(Default)]
-pub(super) struct Clients {
+pub struct Clients {
+    /// The names of the front's own commands.
+    commands: Arc<[&'static str]>,
     last_id: AtomicU64,
     connected: Mutex<BTreeMap<u64, Arc<RegisteredClient>>>,
 }
 
 /// One connection's client.
-pub(super) struct RegisteredClient {
+pub struct RegisteredClient {
+    commands: Arc<[&'static str]>,
     id: u64,
     address: SocketAddr,
     local_address: SocketAddr,
     since: Instant,
     /// The time of the last request, in seconds since the client connected.
     asked_s: AtomicU64,
-    /// The last command: an index into [`ALL`] followed by [`SUBCOMMANDS`].
+    /// The last command: an index into `commands` followed by [`SUBCOMMANDS`].
     asked: AtomicUsize,
-    said: Mutex<ClientAttributes>,
+    attributes: Mutex<ClientAttributes>,
     user: Mutex<String>,
     /// Whether the client caches reads. Checked on every request.
-    keeps: AtomicBool,
+    caches_reads: AtomicBool,
     /// Whether it is in a blocking command.
     is_blocked: AtomicBool,
     /// Ends the connection.
@@ -55,23 +56,24 @@ struct ClientAttributes {
 }
 
 impl Clients {
+    pub(super) fn new(commands: Arc<[&'static str]>) -> Self {
+        Self { commands, last_id: AtomicU64::new(0), connected: Mutex::default() }
+    }
+
     /// Registers a new client.
-    pub(super) fn enter(
-        &self,
-        address: SocketAddr,
-        local_address: SocketAddr,
-    ) -> Arc<RegisteredClient> {
+    pub fn enter(&self, address: SocketAddr, local_address: SocketAddr) -> Arc<RegisteredClient> {
         let id = self.last_id.fetch_add(1, atomic::Ordering::Relaxed) + 1;
         let client = RegisteredClient {
+            commands: Arc::clone(&self.commands),
             id,
             address,
             local_address,
             since: Instant::now(),
             asked_s: AtomicU64::new(0),
             asked: AtomicUsize::new(usize::MAX),
-            said: Mutex::default(),
+            attributes: Mutex::default(),
             user: Mutex::default(),
-            keeps: AtomicBool::new(false),
+            caches_reads: AtomicBool::new(false),
             is_blocked: AtomicBool::new(false),
             end: Mutex::default(),
         };
@@ -109,11 +111,11 @@ impl Clients {
 
 impl RegisteredClient {
     /// The client's ID, which is never reused.
-    pub(super) fn id(&self) -> u64 {
+    pub fn id(&self) -> u64 {
         self.id
     }
 
-    pub(super) fn set_blocked(&self, is_blocked: bool) {
+    pub fn set_blocked(&self, is_blocked: bool) {
         self.is_blocked.store(is_blocked, atomic::Ordering::Relaxed);
     }
 
@@ -134,21 +136,21 @@ impl RegisteredClient {
         ended
     }
 
-    /// Records the current command.
+    /// Records the current command, by its index among the front's own.
     #[inline]
-    pub(super) fn asks(&self, name: Name, now: Instant) {
+    pub fn asks(&self, command: usize, now: Instant) {
         let asked_s = now.saturating_duration_since(self.since).as_secs();
         self.asked_s.store(asked_s, atomic::Ordering::Relaxed);
-        self.asked.store(name as usize, atomic::Ordering::Relaxed);
+        self.asked.store(command, atomic::Ordering::Relaxed);
     }
 
     /// Records the current `CLIENT` subcommand.
     pub(super) fn asks_for(&self, subcommand: usize) {
-        self.asked.store(ALL.len() + subcommand, atomic::Ordering::Relaxed);
+        self.asked.store(self.commands.len() + subcommand, atomic::Ordering::Relaxed);
     }
 
     /// The name of the user that it is logged in as.
-    pub(super) fn user(&self) -> String {
+    pub fn user(&self) -> String {
         lock(&self.user).clone()
     }
 
@@ -158,63 +160,63 @@ impl RegisteredClient {
 
     /// Its name; empty when it has none.
     pub(super) fn name(&self) -> String {
-        lock(&self.said).name.clone()
+        lock(&self.attributes).name.clone()
     }
 
     /// Sets the client's name.
     pub(super) fn set_name(&self, name: String) {
-        lock(&self.said).name = name;
+        lock(&self.attributes).name = name;
     }
 
     /// Sets the name of the client's library.
     pub(super) fn set_library(&self, library: String) {
-        lock(&self.said).library = library;
+        lock(&self.attributes).library = library;
     }
 
     /// Sets the version of the client's library.
     pub(super) fn set_library_version(&self, version: String) {
-        lock(&self.said).library_version = version;
+        lock(&self.attributes).library_version = version;
     }
 
     /// Sets the protocol version.
     pub(super) fn set_protocol(&self, protocol: Protocol) {
-        lock(&self.said).protocol = protocol;
+        lock(&self.attributes).protocol = protocol;
     }
 
-    pub(super) fn set_database(&self, database: u8) {
-        lock(&self.said).database = database;
+    pub fn set_database(&self, database: u8) {
+        lock(&self.attributes).database = database;
     }
 
     /// The tracking mode.
-    pub(super) fn tracking(&self) -> Tracking {
-        lock(&self.said).tracking.clone()
+    pub fn tracking(&self) -> Tracking {
+        lock(&self.attributes).tracking.clone()
     }
 
     /// Sets the tracking mode.
-    pub(super) fn set_tracking(&self, tracking: Tracking) {
-        self.keeps.store(tracking.mode != TrackingMode::Off, atomic::Ordering::Relaxed);
-        lock(&self.said).tracking = tracking;
+    pub fn set_tracking(&self, tracking: Tracking) {
+        self.caches_reads.store(tracking.mode != TrackingMode::Off, atomic::Ordering::Relaxed);
+        lock(&self.attributes).tracking = tracking;
     }
 
     /// Sets the numbers of its channels, patterns and shard channels.
     pub(super) fn set_subscriptions(&self, counts: [usize; 3]) {
-        lock(&self.said).subscriptions = counts;
+        lock(&self.attributes).subscriptions = counts;
     }
 
     pub(super) fn is_subscribed(&self) -> bool {
-        lock(&self.said).subscriptions != [0; 3]
+        lock(&self.attributes).subscriptions != [0; 3]
     }
 
     /// Whether the client may cache reads.
     #[inline]
-    pub(super) fn keeps(&self) -> bool {
-        self.keeps.load(atomic::Ordering::Relaxed)
+    pub fn caches_reads(&self) -> bool {
+        self.caches_reads.load(atomic::Ordering::Relaxed)
     }
 
     /// Clears the client's attributes.
     pub(super) fn reset(&self) {
         self.set_tracking(Tracking::default());
-        *lock(&self.said) = ClientAttributes::default();
+        *lock(&self.attributes) = ClientAttributes::default();
     }
 
     /// Describes the client with Redis's fields. Fields that a node does not measure are 0.
@@ -227,14 +229,16 @@ impl RegisteredClient {
             tracking,
             subscriptions,
             database,
-        } = lock(&self.said).clone();
+        } = lock(&self.attributes).clone();
         let Self { id, address, local_address, .. } = self;
         let age = self.since.elapsed().as_secs();
         let idle = age.saturating_sub(self.asked_s.load(atomic::Ordering::Relaxed));
         let asked = self.asked.load(atomic::Ordering::Relaxed);
-        let command = match ALL.get(asked) {
-            Some(name) => name.row().name,
-            None => SUBCOMMANDS.get(asked.wrapping_sub(ALL.len())).map_or("NULL", |row| row.1),
+        let command = match self.commands.get(asked) {
+            Some(name) => *name,
+            None => {
+                SUBCOMMANDS.get(asked.wrapping_sub(self.commands.len())).map_or("NULL", |row| row.1)
+            }
         };
         let (resp, user) = (protocol.number(), self.user());
         let flags = match (subscriptions, tracking.mode) {
@@ -269,10 +273,10 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 ///
 /// # Errors
 /// [`Refusal::ClientName`] if the name would make the client list ambiguous.
-pub(super) fn checked_name(bytes: &[u8]) -> Result<String, RequestRefusal> {
+pub(super) fn checked_name(bytes: &[u8]) -> Result<String, Refusal> {
     let is_plain = bytes.iter().all(u8::is_ascii_graphic);
     let name = std::str::from_utf8(bytes).ok().filter(|_| is_plain);
-    name.map(str::to_owned).ok_or(RequestRefusal::ClientName)
+    name.map(str::to_owned).ok_or(Refusal::ClientName)
 }
 
 #[cfg(test)]
@@ -284,13 +288,13 @@ mod tests {
         assert_eq!(checked_name(b"worker-1"), Ok("worker-1".to_owned()));
         assert_eq!(checked_name(b""), Ok(String::new()));
         for name in [&b"a b"[..], b"a\n", b"\xff"] {
-            assert_eq!(checked_name(name), Err(RequestRefusal::ClientName));
+            assert_eq!(checked_name(name), Err(Refusal::ClientName));
         }
     }
 
     #[test]
     fn clients_are_listed_while_they_are_connected() {
-        let clients = Clients::default();
+        let clients = Clients::new(["get", "getdel"].into());
         let address = SocketAddr::from(([127, 0, 0, 1], 5));
         let (one, other) = (clients.enter(address, address), clients.enter(address, address));
         one.set_name("first".to_owned());
@@ -306,11 +310,11 @@ mod tests {
 
     #[test]
     fn a_list_says_what_a_client_asked_last_and_for_how_long_it_has_been_idle() {
-        let clients = Clients::default();
+        let clients = Clients::new(["get", "getdel"].into());
         let address = SocketAddr::from(([127, 0, 0, 1], 5));
         let client = clients.enter(address, address);
         assert!(client.line().contains(" idle=0 ") && client.line().contains(" cmd=NULL "));
-        client.asks(Name::Getdel, Instant::now());
+        client.asks(1, Instant::now());
         assert!(client.line().contains(" cmd=getdel "));
         client.asks_for(0);
         assert!(client.line().contains(" cmd=client|id "));

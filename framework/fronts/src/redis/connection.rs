@@ -1,55 +1,47 @@
 //! One client's connection: performs the I/O for its [`Session`].
 
-mod blocked;
+mod socket;
 
 use std::future::poll_fn;
 use std::io;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
-use std::task::Poll;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-use bytes::{Buf, BytesMut};
-use futures::FutureExt as _;
-use peer_ring::security::Stream;
-use peer_ring::{Handle, NotYet};
-use tokio::io::{AsyncReadExt, Interest};
+use bytes::BytesMut;
+use peer_ring::Failure;
+use peer_ring::security::{Stream, audit};
 
-use super::Front;
-use super::attempts::Attempts;
-use super::info::{InfoData, info};
-use super::port::SessionPort;
-use super::reply_format::StoreResult;
-use super::request::{self, Request, RequestParser};
+use super::front::RedisFront;
 use super::session::{NextAction, Session};
-use super::tag::{PARTS_MAX, Tag};
-use crate::app::Kv;
-use crate::client::KvClient;
-use crate::fronts::budget::Share;
-use crate::fronts::closing;
-use crate::fronts::listener::Arrival;
-use crate::waiters::Waiters;
+use super::state::SessionState;
+use crate::budget::Share;
+use crate::closing;
+use crate::listener::Accepted;
+use crate::resp::failure::fail;
+use crate::resp::refusal::{Refusal, write_protocol_error};
+use crate::resp::request::{self, ProtocolError, Request, RequestParser};
+use socket::{READ_BYTES_MIN, SocketEvent, socket_event};
 
-/// The initial and maximum read sizes. The size doubles whenever a read fills the buffer.
-const READ_BYTES_MIN: usize = 4 * 1024;
-const READ_BYTES_MAX: usize = 256 * 1024;
-/// An empty output buffer with a larger capacity is freed.
-const OUTPUT_BYTES_KEPT: usize = 64 * 1024;
 /// The maximum size of an inline command, the same as in Redis.
 const INLINE_BYTES_MAX: u32 = 64 * 1024;
 /// The maximum of unfinished requests, and of unread replies, of a client that has not logged in.
-const STRANGER_BYTES_MAX: usize = 16 * 1024;
+const ANONYMOUS_BYTES_MAX: usize = 16 * 1024;
 /// The response to a client that lacks TLS where it is required.
 const NEEDS_TLS: &[u8] = b"-ERR this port requires TLS\r\n";
 
-/// Serves a client until either side closes the connection.
-pub(super) async fn run(front: Arc<Front>, handle: Handle<Kv>, arrival: Arrival) {
-    let (address, mut stop) = (arrival.address, arrival.stop.clone());
-    let Some((stream, _place)) = arrival.into_stream(front.tls.as_ref(), NEEDS_TLS).await else {
+/// Serves a client with the session that `open` makes, until either side closes the connection.
+pub async fn serve<S: Session>(
+    front: Arc<RedisFront>,
+    accepted: Accepted,
+    open: impl FnOnce(SessionState) -> S,
+) {
+    let (address, mut stop) = (accepted.address, accepted.stop.clone());
+    let Some((stream, _permit)) = accepted.into_stream(front.tls.as_ref(), NEEDS_TLS).await else {
         return;
     };
     let client = front.clients.enter(address, stream.tcp().local_addr().unwrap_or(front.address));
-    let session = Session::new(Arc::clone(&front), Arc::clone(&client), SessionPort::new(handle));
+    let session = open(SessionState::new(Arc::clone(&front), Arc::clone(&client)));
     let ended = client.ended();
     let stopping = async move {
         tokio::select! {
@@ -58,7 +50,7 @@ pub(super) async fn run(front: Arc<Front>, handle: Handle<Kv>, arrival: Arrival)
             Ok(()) = ended => {}
         }
     };
-    match RespConnection::new(Arc::clone(&front), stream, session).serve(stopping).await {
+    match Connection::new(Arc::clone(&front), stream, session).serve(stopping).await {
         Ok(()) | Err(CloseReason::Gone) => {}
         Err(CloseReason::Dropped(reason)) => {
             front.metrics.dropped();
@@ -69,7 +61,7 @@ pub(super) async fn run(front: Arc<Front>, handle: Handle<Kv>, arrival: Arrival)
 }
 
 /// Why a connection ends without a final reply.
-enum CloseReason {
+pub enum CloseReason {
     /// The client has closed it, or it broke.
     Gone,
     /// The server dropped the client for this reason.
@@ -94,10 +86,11 @@ enum ConnectionPhase {
     Closing,
 }
 
-struct RespConnection {
-    front: Arc<Front>,
+/// A client's socket, with its buffers and timeouts.
+pub struct Connection<S: Session> {
+    pub session: S,
+    front: Arc<RedisFront>,
     stream: Stream,
-    session: Session<SessionPort>,
     parser: RequestParser,
     phase: ConnectionPhase,
     input: BytesMut,
@@ -105,8 +98,8 @@ struct RespConnection {
     read_bytes: usize,
     /// A request that cannot start until some earlier requests have completed.
     waiting: Option<Request>,
-    /// A request that takes attempts. No other starts before it has ended.
-    blocked: Option<Box<Attempts>>,
+    /// A request that may wait for long. No other starts before it has ended.
+    blocked: Option<S::Blocked>,
     heard_at: Instant,
     /// When the client stopped accepting pending output.
     stalled_since: Option<Instant>,
@@ -117,14 +110,17 @@ struct RespConnection {
     bytes_out: usize,
 }
 
-/// After a request that took this long, the replies so far are sent before the next one starts.
-const SLOW_REQUEST: Duration = Duration::from_millis(5);
+/// Why a [wait](Connection::wait) has ended.
+pub enum WaitEnd {
+    Woken,
+    TimedOut,
+    Stopping,
+}
 
 /// An event that a connection waits for.
-enum ConnectionEvent {
-    Answer(u64, StoreResult),
-    Read(usize),
-    Writable,
+enum ConnectionEvent<Answer> {
+    Answer(Answer),
+    Socket(SocketEvent),
     Pushes,
     Watch,
     Stop,
@@ -139,10 +135,42 @@ enum InputState {
     Left,
 }
 
-impl RespConnection {
-    fn new(front: Arc<Front>, stream: Stream, session: Session<SessionPort>) -> Self {
+impl<S: Session> Connection<S> {
+    /// Waits for `woken` on behalf of a blocked request.
+    ///
+    /// The socket is read meanwhile, so that nothing is done for a client that has left.
+    pub async fn wait<F: Future<Output = ()>>(
+        &mut self,
+        woken: impl Fn() -> F,
+        deadline: Option<Instant>,
+        mut stopping: Pin<&mut impl Future<Output = ()>>,
+    ) -> Result<WaitEnd, CloseReason> {
+        while self.phase == ConnectionPhase::Open {
+            let has_output = self.has_output();
+            self.input.reserve(self.read_bytes);
+            let ends = tokio::time::sleep_until(deadline.unwrap_or_else(Instant::now).into());
+            let event = tokio::select! {
+                biased;
+                event = socket_event(&mut self.stream, Some(&mut self.input), has_output) => event?,
+                () = &mut stopping => return Ok(WaitEnd::Stopping),
+                () = ends, if deadline.is_some() => break,
+                () = woken() => return Ok(WaitEnd::Woken),
+            };
+            match event {
+                SocketEvent::Read(0) => return Err(CloseReason::Gone),
+                SocketEvent::Read(bytes) => self.read(bytes),
+                SocketEvent::Writable => self.send()?,
+            }
+            if self.share.resize(self.held_bytes()).is_err() {
+                return Err(CloseReason::Dropped("it sends too much while it is blocked"));
+            }
+        }
+        Ok(WaitEnd::TimedOut)
+    }
+
+    fn new(front: Arc<RedisFront>, stream: Stream, session: S) -> Self {
         Self {
-            parser: RequestParser::new(protocol_limits(&front)),
+            parser: RequestParser::new(protocol_limits(&front, S::ARGUMENTS_MAX)),
             share: front.budget.share(),
             front,
             stream,
@@ -169,23 +197,26 @@ impl RespConnection {
             let (has_output, wants_input) = (self.has_output(), self.wants_input());
             let (is_watched, is_open) = (self.is_watched(), self.phase == ConnectionPhase::Open);
             let input = wants_input.then_some(&mut self.input);
-            let (node, pushes, has_room) = self.session.sources();
+            let has_room = self.session.is_idle() && self.session.state().has_room_for_pushes();
+            let (answer, pushes) = self.session.sources();
             let event = tokio::select! {
                 biased;
-                (tag, answer) = node.client.next() => ConnectionEvent::Answer(tag, answer),
-                event = socket_event(&mut self.stream, input, has_output) => event?,
+                answer = answer => ConnectionEvent::Answer(answer),
+                event = socket_event(&mut self.stream, input, has_output) => ConnectionEvent::Socket(event?),
                 () = &mut watch, if is_watched => ConnectionEvent::Watch,
                 () = &mut stopping, if !is_stopping => ConnectionEvent::Stop,
                 () = poll_fn(|context| pushes.poll_ready(context, has_room)), if is_open => ConnectionEvent::Pushes,
             };
             self.session.begin_turn();
             match event {
-                ConnectionEvent::Answer(tag, answer) => self.session.answer(Tag(tag), answer),
-                ConnectionEvent::Read(1..) if self.has_given_up() => return Err(CloseReason::Gone),
-                ConnectionEvent::Read(bytes) => self.read(bytes),
-                ConnectionEvent::Writable | ConnectionEvent::Pushes => {}
+                ConnectionEvent::Answer(answer) => self.session.answer(answer),
+                ConnectionEvent::Socket(SocketEvent::Read(1..)) if self.has_given_up() => {
+                    return Err(CloseReason::Gone);
+                }
+                ConnectionEvent::Socket(SocketEvent::Read(bytes)) => self.read(bytes),
+                ConnectionEvent::Socket(SocketEvent::Writable) | ConnectionEvent::Pushes => {}
                 ConnectionEvent::Watch => {
-                    self.check_patience()?;
+                    self.check_timeouts()?;
                     watch.as_mut().reset((Instant::now() + self.watch_pause()).into());
                 }
                 ConnectionEvent::Stop => {
@@ -194,8 +225,10 @@ impl RespConnection {
                 }
             }
             self.turn().await?;
-            while let Some(attempts) = self.blocked.take() {
-                if Box::pin(self.block(*attempts, stopping.as_mut())).await? {
+            while let Some(blocked) = self.blocked.take() {
+                let has_stopped = Box::pin(S::block(&mut self, blocked, stopping.as_mut())).await?;
+                self.heard_at = self.session.state().now;
+                if has_stopped {
                     is_stopping = true;
                     watch.as_mut().reset(self.stop().into());
                 }
@@ -209,27 +242,24 @@ impl RespConnection {
     /// Starts no more requests. Returns when the connection closes, even if replies are pending.
     fn stop(&mut self) -> Instant {
         self.phase = ConnectionPhase::Closing;
-        *self.ends_at.insert(self.session.now() + self.front.grace)
+        *self.ends_at.insert(self.session.state().now + self.front.grace)
     }
 
     /// Handles responses, starts buffered requests, and sends ready replies.
     async fn turn(&mut self) -> Result<(), CloseReason> {
-        while let Some((tag, answer)) = self.session.node().client.try_next() {
-            self.session.answer(Tag(tag), answer);
-        }
-        let is_open = self.phase == ConnectionPhase::Open;
-        if self.session.write_pushes(is_open).map_err(CloseReason::Dropped)? {
+        self.session.take_answers();
+        let (is_open, is_idle) = (self.phase == ConnectionPhase::Open, self.session.is_idle());
+        if self.session.state_mut().write_pushes(is_open, is_idle).map_err(CloseReason::Dropped)? {
             tokio::task::consume_budget().await;
         }
         loop {
             let input = self.start_requests().await?;
-            self.session.send_run();
-            self.session.node().client.flush();
+            self.session.flush();
             if self.session.is_overfull() {
                 return Err(CloseReason::Dropped("it has too many pending replies"));
             }
             self.send()?;
-            if !self.session.is_logged_in() && self.session.reply_bytes() > STRANGER_BYTES_MAX {
+            if !self.is_logged_in() && self.session.reply_bytes() > ANONYMOUS_BYTES_MAX {
                 return Err(CloseReason::Dropped("it neither logs in nor reads its replies"));
             }
             self.check_memory();
@@ -238,7 +268,7 @@ impl RespConnection {
                 break;
             }
         }
-        self.session.end_turn();
+        self.session.state_mut().tally.flush(&self.front.metrics);
         self.front.metrics.bytes(self.bytes_in, self.bytes_out);
         (self.bytes_in, self.bytes_out) = (0, 0);
         Ok(())
@@ -253,8 +283,7 @@ impl RespConnection {
                     Ok(Some(request)) => request,
                     Ok(None) => return Ok(InputState::Used),
                     Err(error) => {
-                        self.session.say_protocol_error(error);
-                        self.phase = ConnectionPhase::Closing;
+                        self.refuse_input(error);
                         return Ok(InputState::Used);
                     }
                 },
@@ -265,12 +294,8 @@ impl RespConnection {
                     self.waiting = Some(request);
                     return Ok(InputState::Used);
                 }
-                NextAction::Info(request) => self.say_info(&request).await,
-                NextAction::Serve(name, request) => {
-                    let client = KvClient::new(self.session.node().handle.clone());
-                    let since = Instant::now();
-                    Box::pin(self.session.serve(client, name, *request)).await;
-                    if since.elapsed() >= SLOW_REQUEST {
+                NextAction::Perform(work) => {
+                    if self.session.perform(work).await {
                         return Ok(InputState::Left);
                     }
                 }
@@ -280,11 +305,10 @@ impl RespConnection {
                     tokio::task::consume_budget().await;
                     return Ok(InputState::Left);
                 }
-                NextAction::Block(attempts) => {
-                    self.blocked = Some(attempts);
+                NextAction::Block(blocked) => {
+                    self.blocked = Some(blocked);
                     return Ok(InputState::Used);
                 }
-                NextAction::Track(tracking) => self.session.track(*tracking).await,
                 NextAction::Close => self.phase = ConnectionPhase::Closing,
                 NextAction::HangUp => return Err(CloseReason::Dropped("it speaks HTTP")),
             }
@@ -295,9 +319,10 @@ impl RespConnection {
     /// Serves `first` together with the buffered requests of the same command that follow it.
     async fn serve_in_module(&mut self, at: usize, first: Request) {
         let (mut requests, mut broken) = (vec![first], None);
+        let spec = &self.front.modules[at].spec;
         while requests.len() < self.front.limits.pipeline_max as usize {
             match self.parser.next(&mut self.input) {
-                Ok(Some(next)) if next.name().eq_ignore_ascii_case(requests[0].name()) => {
+                Ok(Some(next)) if spec.is_named(next.name()) && spec.takes(next.count()) => {
                     requests.push(next)
                 }
                 next => {
@@ -307,159 +332,44 @@ impl RespConnection {
                 }
             }
         }
-        self.session.serve_in_module(at, &requests).await;
+        self.session.state_mut().serve_in_module(at, &requests).await;
+        self.session.begin_turn();
         if let Some(error) = broken {
-            self.session.say_protocol_error(error);
-            self.phase = ConnectionPhase::Closing;
+            self.refuse_input(error);
         }
     }
 
-    /// Closes the connection if the shared memory budget is exceeded, or a stranger would use it.
+    fn refuse_input(&mut self, error: ProtocolError) {
+        self.session.write_last(|writer| write_protocol_error(error, writer));
+        self.phase = ConnectionPhase::Closing;
+    }
+
+    fn is_logged_in(&self) -> bool {
+        self.session.state().access.is_logged_in()
+    }
+
+    /// Closes the connection if the shared memory budget is exceeded, or an anonymous client would use it.
     fn check_memory(&mut self) {
-        if !self.session.is_logged_in() && self.input.len() > STRANGER_BYTES_MAX {
+        if !self.is_logged_in() && self.input.len() > ANONYMOUS_BYTES_MAX {
             self.input = BytesMut::new();
-            self.session.say_not_logged_in();
+            audit::refused(
+                self.session.state().client.address(),
+                None,
+                "a large request",
+                "not logged in",
+            );
+            self.session.write_last(|writer| Refusal::NotLoggedIn.write(writer));
             self.phase = ConnectionPhase::Closing;
         }
         if self.share.resize(self.held_bytes()).is_err() && self.phase != ConnectionPhase::Closing {
             self.input = BytesMut::new();
-            self.session.say_overloaded();
+            self.session.write_last(|writer| fail(&Failure::Overloaded, writer));
             self.phase = ConnectionPhase::Closing;
         }
     }
 
     fn held_bytes(&self) -> usize {
-        self.input.len() + self.session.reply_bytes() + self.session.transaction_bytes()
-    }
-
-    /// Whether the client disconnected while the node was suspended. If so, none of its requests
-    /// start.
-    fn has_given_up(&self) -> bool {
-        // No need to wait: the disconnect is already visible when the client's bytes are read.
-        let is_closed = || self.stream.tcp().ready(Interest::READABLE).now_or_never()?.ok();
-        self.front.awake.has_just_woken() && is_closed().is_some_and(|it| it.is_read_closed())
-    }
-
-    /// Records a read of `bytes` bytes. Zero means end of input.
-    fn read(&mut self, bytes: usize) {
-        if bytes == 0 {
-            self.phase = ConnectionPhase::Heard;
-            return;
-        }
-        self.heard_at = self.session.now();
-        self.bytes_in += bytes;
-        if bytes >= self.read_bytes {
-            self.read_bytes = (self.read_bytes * 2).min(READ_BYTES_MAX);
-        } else if bytes < self.read_bytes / 4 {
-            self.read_bytes = (self.read_bytes / 2).max(READ_BYTES_MIN);
-        }
-    }
-
-    /// Sends as much as the socket takes.
-    fn send(&mut self) -> Result<(), CloseReason> {
-        let output = self.session.output();
-        let sent = self.stream.send_now(output)?;
-        output.advance(sent);
-        self.bytes_out += sent;
-        if !output.is_empty() || self.stream.has_unsent() {
-            let has_moved = sent > 0 || self.stalled_since.is_none();
-            if has_moved {
-                self.stalled_since = Some(self.session.now());
-            }
-            return Ok(());
-        }
-        self.stalled_since = None;
-        output.clear();
-        if output.capacity() > OUTPUT_BYTES_KEPT {
-            *output = BytesMut::new();
-        }
-        Ok(())
-    }
-
-    /// Whether the last reply has been sent.
-    fn is_over(&mut self) -> bool {
-        self.phase != ConnectionPhase::Open && self.session.is_idle() && !self.has_output()
-    }
-
-    fn has_output(&mut self) -> bool {
-        !self.session.output().is_empty() || self.stream.has_unsent()
-    }
-
-    /// Whether there is room for more input. If so, reserves buffer space.
-    fn wants_input(&mut self) -> bool {
-        let wants_input = self.phase == ConnectionPhase::Open
-            && self.waiting.is_none()
-            && self.session.has_room();
-        if !wants_input {
-            return false;
-        }
-        // Free a buffer that grew for a large request.
-        if self.input.is_empty() && self.input.capacity() > READ_BYTES_MAX {
-            self.input = BytesMut::new();
-        }
-        self.input.reserve(self.read_bytes);
-        true
-    }
-
-    fn is_watched(&self) -> bool {
-        self.stalled_since.is_some() || self.ends_at.is_some() || self.front.idle_timeout.is_some()
-    }
-
-    fn watch_pause(&self) -> Duration {
-        let stall = self.front.limits.stall_timeout();
-        let shortest = self.front.idle_timeout.map_or(stall, |idle| idle.min(stall));
-        (shortest / 4).clamp(Duration::from_millis(10), Duration::from_secs(10))
-    }
-
-    /// Checks the stall and idle timeouts.
-    fn check_patience(&mut self) -> Result<(), CloseReason> {
-        let now = self.session.now();
-        let is_past = |since: Instant, timeout| now.saturating_duration_since(since) >= timeout;
-        if self.ends_at.is_some_and(|end| now >= end) {
-            return Err(CloseReason::Dropped("its replies were pending at the close deadline"));
-        }
-        let stall_timeout = self.front.limits.stall_timeout();
-        if self.stalled_since.is_some_and(|since| is_past(since, stall_timeout)) {
-            return Err(CloseReason::Dropped("it does not read its replies"));
-        }
-        let idle_timeout = self
-            .front
-            .idle_timeout
-            .filter(|_| self.session.is_idle() && !self.session.is_subscribed());
-        if idle_timeout.is_some_and(|timeout| is_past(self.heard_at, timeout)) {
-            return Err(CloseReason::Dropped("it exceeded the idle timeout"));
-        }
-        Ok(())
-    }
-
-    async fn say_info(&mut self, request: &Request) {
-        let handle = self.session.node().handle.clone();
-        let (view, stats) = (handle.view(), handle.stats().await);
-        let uptime_s = handle.started().elapsed().as_secs();
-        let commands = self.front.metrics.commands_so_far();
-        // A stopping node does not report loading, because waiting for it would be useless.
-        let is_loading =
-            handle.ready().is_err_and(|why| !matches!(why, NotYet::Stopping | NotYet::Stopped));
-        let facts = InfoData {
-            node: handle.name().as_str(),
-            id: handle.id().to_string(),
-            cluster: handle.cluster(),
-            namespace: self.front.namespace.name(),
-            port: self.front.address.port(),
-            uptime_s,
-            connections_max: self.front.limits.connections_max,
-            is_loading,
-            blocked: Waiters::of(&handle).count(),
-            started_s: (handle.wall().0 / 1_000).saturating_sub(uptime_s),
-            commands_per_second: self.front.pace.per_second(self.session.now(), commands),
-            metrics: &self.front.metrics,
-            errors: &self.front.errors,
-            eviction_policy: self.session.namespace().eviction_policy,
-            view: &view,
-            stats: &stats,
-        };
-        let text = info(request, &facts);
-        self.session.say_info(&text);
+        self.input.len() + self.session.reply_bytes() + self.session.prepared_bytes()
     }
 
     /// Closes the connection, unless the client already has.
@@ -470,28 +380,9 @@ impl RespConnection {
     }
 }
 
-/// Waits until bytes are read into `input`, if that is given, or the socket has room for output.
-fn socket_event(
-    stream: &mut Stream,
-    mut input: Option<&mut BytesMut>,
-    has_output: bool,
-) -> impl Future<Output = io::Result<ConnectionEvent>> {
-    poll_fn(move |context| {
-        if let Some(input) = &mut input
-            && let Poll::Ready(read) = pin!(stream.read_buf(input)).poll(context)
-        {
-            return Poll::Ready(read.map(ConnectionEvent::Read));
-        }
-        match has_output {
-            true => stream.tcp().poll_write_ready(context).map_ok(|()| ConnectionEvent::Writable),
-            false => Poll::Pending,
-        }
-    })
-}
-
-fn protocol_limits(front: &Front) -> request::Limits {
+fn protocol_limits(front: &RedisFront, arguments_max: u32) -> request::Limits {
     request::Limits {
-        arguments_max: front.limits.arguments_max.min(PARTS_MAX),
+        arguments_max: front.limits.arguments_max.min(arguments_max),
         bulk_bytes_max: front.limits.request_bytes_max,
         inline_bytes_max: INLINE_BYTES_MAX.min(front.limits.request_bytes_max),
         request_bytes_max: front.limits.request_bytes_max,

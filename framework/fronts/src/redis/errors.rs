@@ -29,11 +29,11 @@ const CODES: [&str; 21] = [
 
 /// The number of error replies for each code.
 #[derive(Default)]
-pub(super) struct Errors([AtomicU64; CODES.len()]);
+pub struct Errors([AtomicU64; CODES.len()]);
 
 impl Errors {
     /// Counts a reply, if it is an error. Those that a script has made up are not counted.
-    pub(super) fn count(&self, reply: &[u8]) {
+    pub fn count(&self, reply: &[u8]) {
         let code =
             reply.strip_prefix(b"-").and_then(|error| error.split(|byte| *byte == b' ').next());
         let known = CODES.iter().position(|known| Some(known.as_bytes()) == code);
@@ -43,7 +43,7 @@ impl Errors {
     }
 
     /// The codes that have occurred, with their counts.
-    pub(super) fn so_far(&self) -> impl Iterator<Item = (&'static str, u64)> {
+    pub fn so_far(&self) -> impl Iterator<Item = (&'static str, u64)> {
         let counts = self.0.iter().map(|count| count.load(Ordering::Relaxed));
         CODES.into_iter().zip(counts).filter(|(_, count)| *count > 0)
     }

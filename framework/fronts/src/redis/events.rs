@@ -5,7 +5,7 @@
 use std::sync::atomic::{AtomicU16, Ordering};
 
 /// The setting's name.
-pub(super) const NAME: &str = "notify-keyspace-events";
+pub const NAME: &str = "notify-keyspace-events";
 
 /// The classes of events in the order in which Redis lists them; `A` stands for the first ten.
 const CLASSES: &[u8; 14] = b"g$lshzxetdnKEm";
@@ -36,7 +36,8 @@ impl KeyspaceEvents {
     }
 
     /// The classes, in Redis's order and notation.
-    pub(super) fn text(&self) -> String {
+    #[doc(hidden)]
+    pub fn text(&self) -> String {
         let asked = self.0.load(Ordering::Relaxed);
         let has_all = asked & ALL == ALL;
         let listed = if has_all { asked & !(ALL | NEW) } else { asked };

@@ -4,124 +4,128 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use peer_ring::Handle;
 use peer_ring::security::{FrontTls, Users, Watched};
 
 use super::clients::Clients;
-use super::connection;
+use super::command::RedisCommand;
 use super::errors::Errors;
 use super::events::KeyspaceEvents;
-use super::pace::Pace;
-use super::scripts::Scripts;
-use super::terms::NamespaceTerms;
-use crate::app::Kv;
-use crate::fronts::awake::Awake;
-use crate::fronts::budget::Budget;
-use crate::fronts::config::{Limits, RedisConfig};
-use crate::fronts::listener::Arrival;
-use crate::fronts::metrics::{Class, Metrics};
-use crate::fronts::{FrontSecurity, Module, Pushes, RedisCommand};
-use crate::namespace::{Namespace, Namespaces};
-use crate::redis::command::ALL;
-
-/// The state that all connections of the Redis front share.
-pub(crate) struct Front {
-    pub(super) namespace: Namespace,
-    /// As the node is configured.
-    pub(super) terms: NamespaceTerms,
-    pub(super) limits: Limits,
-    pub(super) tls: Option<FrontTls>,
-    pub(super) users: Watched<Users>,
-    pub(super) allows_flush: bool,
-    pub(super) idle_timeout: Option<Duration>,
-    pub(super) grace: Duration,
-    pub(super) address: SocketAddr,
-    pub(super) metrics: Arc<Metrics>,
-    pub(super) budget: Arc<Budget>,
-    pub(super) awake: Arc<Awake>,
-    pub(super) clients: Clients,
-    pub(super) pace: Pace,
-    pub(super) errors: Errors,
-    pub(super) events: Arc<KeyspaceEvents>,
-    pub(super) scripts: Scripts,
-    /// The commands of modules, each with the name of its module.
-    pub(super) modules: Vec<(&'static str, Arc<dyn RedisCommand>)>,
-    /// The source of pushes, with the name of its module.
-    pub(super) pushes: Option<(&'static str, Arc<dyn Pushes>)>,
-}
+use super::pushes::Pushes;
+use super::suspension::SuspensionDetector;
+use crate::budget::Budget;
+use crate::class::Class;
+use crate::config::FrontConfig;
+use crate::limits::Limits;
+use crate::metrics::Metrics;
+use crate::namespace::Namespace;
+use crate::resp::spec::CommandSpec;
+use crate::security::FrontSecurity;
 
 /// The response to a client above the connection limit.
 pub(crate) const FULL: &[u8] = b"-ERR max number of clients reached\r\n";
 
-/// Counters for this front.
-pub(crate) fn metrics(modules: &[Module]) -> Metrics {
-    let known = ALL.iter().map(|name| (name.row().name, name.row().class));
-    let added = modules.iter().flat_map(|it| &it.redis).map(|it| (it.name(), Class::Write));
-    Metrics::new("redis", known.chain([("unknown", Class::Local)]).chain(added).collect())
+/// The state that all connections of the Redis front share.
+///
+/// The metrics know a command by an index: first come the front's own commands, then one for all unknown commands,
+/// then those of the modules.
+pub struct RedisFront {
+    /// The namespace in which its own commands need their rights.
+    pub namespace: Namespace,
+    /// Its own commands.
+    pub commands: Vec<CommandSpec>,
+    pub modules: Vec<ModuleCommand>,
+    /// The source of pushes, with the name of its module.
+    pub pushes: Option<(&'static str, Arc<dyn Pushes>)>,
+    pub limits: Limits,
+    pub users: Watched<Users>,
+    pub idle_timeout: Option<Duration>,
+    pub address: SocketAddr,
+    pub metrics: Arc<Metrics>,
+    pub clients: Clients,
+    pub errors: Errors,
+    pub events: Arc<KeyspaceEvents>,
+    pub(super) tls: Option<FrontTls>,
+    pub(super) grace: Duration,
+    pub(super) budget: Arc<Budget>,
+    pub(super) suspensions: Arc<SuspensionDetector>,
 }
 
-/// The index of unknown commands among the counters.
-pub(super) const UNKNOWN_AT: usize = ALL.len();
-/// The index of the first command of a module.
-pub(super) const MODULES_AT: usize = UNKNOWN_AT + 1;
+/// The commands that a Redis front has of its own, and the namespace in which they need their rights.
+pub struct AppCommands {
+    pub namespace: Namespace,
+    pub specs: Vec<CommandSpec>,
+}
 
-impl Front {
-    /// A front of `namespace` that listens at `address`.
-    pub(crate) fn new(
-        config: &RedisConfig,
-        namespace: Namespace,
-        namespaces: &Namespaces,
-        (limits, grace): (Limits, Duration),
+/// A module's row in the table of commands.
+pub struct ModuleCommand {
+    /// The name of its module.
+    pub module: &'static str,
+    pub spec: CommandSpec,
+    pub handler: Arc<dyn RedisCommand>,
+}
+
+/// A module's name, commands and pushes.
+pub type ModuleParts<'a> = (&'static str, &'a [Arc<dyn RedisCommand>], Option<&'a Arc<dyn Pushes>>);
+
+impl RedisFront {
+    /// A front that listens at `address`.
+    pub fn new<'a>(
+        config: &FrontConfig,
+        security: &FrontSecurity,
         address: SocketAddr,
-        metrics: Arc<Metrics>,
+        AppCommands { namespace, specs }: AppCommands,
+        parts: impl IntoIterator<Item = ModuleParts<'a>>,
     ) -> Self {
+        let (mut modules, mut pushes) = (Vec::new(), None);
+        for (module, commands, own_pushes) in parts {
+            modules.extend(commands.iter().map(|handler| ModuleCommand {
+                module,
+                spec: CommandSpec { name: handler.name(), ..handler.spec() },
+                handler: Arc::clone(handler),
+            }));
+            pushes = pushes.or_else(|| Some((module, Arc::clone(own_pushes?))));
+        }
+        let counted = |spec: &CommandSpec| (spec.name, spec.class);
+        let of_modules = modules.iter().map(|it| counted(&it.spec));
+        let all = specs.iter().map(counted).chain([("unknown", Class::Local)]).chain(of_modules);
+        let idle_timeout_ms = config.redis.as_ref().and_then(|redis| redis.idle_timeout_ms);
         Self {
-            terms: NamespaceTerms::of(&namespace, namespaces),
+            metrics: Arc::new(Metrics::new("redis", all.collect())),
+            clients: Clients::new(specs.iter().map(|spec| spec.name).collect()),
+            events: pushes.as_ref().map(|(_, pushes)| pushes.events()).unwrap_or_default(),
             namespace,
-            limits,
-            tls: None,
-            users: Users::unrestricted(),
-            allows_flush: config.allow_flush,
-            idle_timeout: config.idle_timeout_ms.map(Duration::from_millis),
-            grace,
+            commands: specs,
+            modules,
+            pushes,
+            limits: config.limits,
+            users: security.users.clone(),
+            idle_timeout: idle_timeout_ms.map(Duration::from_millis),
             address,
-            metrics,
-            budget: Budget::new(limits.memory_bytes_max),
-            awake: Arc::new(Awake::new()),
-            clients: Clients::default(),
-            pace: Pace::new(),
             errors: Errors::default(),
-            events: Arc::default(),
-            scripts: Scripts::default(),
-            modules: Vec::new(),
-            pushes: None,
+            tls: security.redis_tls.clone(),
+            grace: config.grace(),
+            budget: Budget::new(config.limits.memory_bytes_max),
+            suspensions: Arc::new(SuspensionDetector::new()),
         }
     }
 
-    /// The same front with TLS and users.
-    pub(crate) fn secured(self, security: &FrontSecurity) -> Self {
-        Self { tls: security.redis_tls.clone(), users: security.users.clone(), ..self }
+    /// The index in [`RedisFront::modules`] of the command with this name.
+    pub fn find_in_modules(&self, name: &[u8]) -> Option<usize> {
+        self.modules.iter().position(|command| command.spec.is_named(name))
     }
 
-    /// The same front with the commands of modules.
-    pub(crate) fn extended(mut self, modules: &[Module]) -> Self {
-        for module in modules {
-            self.modules.extend(module.redis.iter().map(|it| (module.name, Arc::clone(it))));
-        }
-        self.pushes = modules.iter().find_map(|it| Some((it.name, it.pushes.clone()?)));
-        if let Some((_, pushes)) = &self.pushes {
-            self.events = pushes.events();
-        }
-        self
+    /// The index of unknown commands in the metrics.
+    pub fn unknown_index(&self) -> usize {
+        self.commands.len()
+    }
+
+    /// The index in the metrics of the modules' command `at`.
+    pub fn module_index(&self, at: usize) -> usize {
+        self.unknown_index() + 1 + at
     }
 
     /// Watches for suspensions of the process while this front is running.
-    pub(crate) fn watch(&self) {
-        self.awake.watch();
-    }
-
-    /// Serves a client until either side closes the connection.
-    pub(crate) async fn serve(self: Arc<Self>, handle: Handle<Kv>, arrival: Arrival) {
-        connection::run(self, handle, arrival).await;
+    pub(crate) fn watch_for_suspensions(&self) {
+        self.suspensions.watch();
     }
 }

@@ -1,15 +1,13 @@
 //! `HELLO`: selects the protocol version, may log in, and returns server information.
 
 use super::clients::checked_name;
-use super::refusal::{RequestRefusal, text};
-use super::reply::{Protocol, Writer};
-use super::request::Request;
+use crate::resp::arguments::{integer, quoted};
+use crate::resp::refusal::Refusal;
+use crate::resp::reply::{Protocol, Writer};
+use crate::resp::request::Request;
 
 /// The Redis version that the supported commands follow. Clients use it to select features.
-pub(super) const REDIS_VERSION: &str = "7.2.0";
-
-/// The maximum length of an invalid option quoted in the error.
-const REPEATED_BYTES_MAX: usize = 128;
+pub const REDIS_VERSION: &str = "7.2.0";
 
 /// The arguments of `HELLO`.
 pub(super) struct HelloArgs<'a> {
@@ -25,13 +23,13 @@ impl<'a> HelloArgs<'a> {
     /// Parses the arguments.
     ///
     /// # Errors
-    /// [`RequestRefusal`] if they are invalid. Nothing is changed in that case.
-    pub(super) fn read(request: &'a Request) -> Result<Self, RequestRefusal> {
+    /// [`Refusal`] if they are invalid. Nothing is changed in that case.
+    pub(super) fn read(request: &'a Request) -> Result<Self, Refusal> {
         let protocol = request.get(1).map(protocol).transpose()?;
         let (mut name, mut login) = (None, None);
         let mut at = 2;
         while let Some(option) = request.get(at) {
-            let odd = || RequestRefusal::HelloOption { given: text(option, REPEATED_BYTES_MAX) };
+            let odd = || Refusal::HelloOption { given: quoted(option) };
             if option.eq_ignore_ascii_case(b"SETNAME") {
                 name = Some(checked_name(request.get(at + 1).ok_or_else(odd)?)?);
                 at += 2;
@@ -49,18 +47,17 @@ impl<'a> HelloArgs<'a> {
     }
 }
 
-fn protocol(version: &[u8]) -> Result<Protocol, RequestRefusal> {
-    let version =
-        crate::redis::times::integer(version).map_err(|_| RequestRefusal::ProtocolNotAnInteger)?;
+fn protocol(version: &[u8]) -> Result<Protocol, Refusal> {
+    let version = integer(version).map_err(|_| Refusal::ProtocolNotAnInteger)?;
     match version {
         2 => Ok(Protocol::Resp2),
         3 => Ok(Protocol::Resp3),
-        _ => Err(RequestRefusal::NoSuchProtocol),
+        _ => Err(Refusal::NoSuchProtocol),
     }
 }
 
 /// Answers `HELLO` in the selected protocol version.
-pub(super) fn say_hello(client_id: u64, writer: &mut Writer<'_>) {
+pub fn write_hello(client_id: u64, writer: &mut Writer<'_>) {
     let version = writer.protocol().number();
     writer.map(7);
     for (name, value) in [("server", "redis"), ("version", REDIS_VERSION)] {

@@ -2,15 +2,12 @@
 
 use peer_ring::security::Users;
 
-use super::Front;
 use super::clients::RegisteredClient;
-use super::refusal::{RequestRefusal, text};
-use super::reply::Writer;
-use super::request::Request;
-use crate::redis::times::integer;
-
-/// The maximum length of client input quoted in an error.
-const REPEATED_BYTES_MAX: usize = 128;
+use super::front::RedisFront;
+use crate::resp::arguments::{integer, quoted};
+use crate::resp::refusal::Refusal;
+use crate::resp::reply::Writer;
+use crate::resp::request::Request;
 
 /// The filters. A connection is closed if it matches all of them.
 struct KillFilter<'a> {
@@ -27,19 +24,19 @@ struct KillFilter<'a> {
 /// Answers `CLIENT KILL`: `OK` for the address form, otherwise the number of connections closed.
 ///
 /// # Errors
-/// [`RequestRefusal`] if a filter is invalid or the address form matches no client. Nothing is
+/// [`Refusal`] if a filter is invalid or the address form matches no client. Nothing is
 /// closed.
-pub(super) fn say_kill(
+pub(super) fn write_kill(
     request: &Request,
     own: &RegisteredClient,
-    front: &Front,
+    front: &RedisFront,
     writer: &mut Writer<'_>,
-) -> Result<(), RequestRefusal> {
+) -> Result<(), Refusal> {
     let clients = &front.clients;
     if request.count() == 3 {
         let address = request.get(2).unwrap_or_default();
         if clients.end(|client| client.address().to_string().as_bytes() == address) == 0 {
-            return Err(RequestRefusal::NoSuchClient);
+            return Err(Refusal::NoSuchClient);
         }
         writer.simple("OK");
         return Ok(());
@@ -50,7 +47,7 @@ pub(super) fn say_kill(
 }
 
 impl<'a> KillFilter<'a> {
-    fn read(request: &'a Request, users: &Users) -> Result<Self, RequestRefusal> {
+    fn read(request: &'a Request, users: &Users) -> Result<Self, Refusal> {
         let mut wanted = Self {
             id: None,
             address: None,
@@ -62,13 +59,12 @@ impl<'a> KillFilter<'a> {
         };
         let mut arguments = request.iter().skip(2);
         while let Some(filter) = arguments.next() {
-            let value = arguments.next().ok_or(RequestRefusal::Syntax)?;
+            let value = arguments.next().ok_or(Refusal::Syntax)?;
             let is = |word: &str| value.eq_ignore_ascii_case(word.as_bytes());
             match &filter.to_ascii_uppercase()[..] {
                 b"ID" => {
                     let id = integer(value).ok().and_then(|id| u64::try_from(id).ok());
-                    wanted.id =
-                        Some(id.filter(|id| *id > 0).ok_or(RequestRefusal::ClientIdTooLow)?);
+                    wanted.id = Some(id.filter(|id| *id > 0).ok_or(Refusal::ClientIdTooLow)?);
                 }
                 b"ADDR" => wanted.address = Some(value),
                 b"LADDR" => wanted.local_address = Some(value),
@@ -79,18 +75,16 @@ impl<'a> KillFilter<'a> {
                     wanted.is_for_clients = false;
                 }
                 b"TYPE" => {
-                    let given = text(value, REPEATED_BYTES_MAX);
-                    return Err(RequestRefusal::UnknownClientType { given });
+                    let given = quoted(value);
+                    return Err(Refusal::UnknownClientType { given });
                 }
                 b"USER" if users.find(value).is_some() => wanted.user = Some(value),
                 b"USER" => {
-                    return Err(RequestRefusal::NoSuchUser {
-                        given: text(value, REPEATED_BYTES_MAX),
-                    });
+                    return Err(Refusal::NoSuchUser { given: quoted(value) });
                 }
                 b"SKIPME" if is("yes") => wanted.spares_own = true,
                 b"SKIPME" if is("no") => wanted.spares_own = false,
-                _ => return Err(RequestRefusal::Syntax),
+                _ => return Err(Refusal::Syntax),
             }
         }
         Ok(wanted)

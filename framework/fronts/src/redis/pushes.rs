@@ -1,13 +1,14 @@
-//! What a [module](super::Module) sends to Redis clients without being asked.
+//! What a [module](crate::Module) sends to Redis clients without being asked.
 
 use std::any::Any;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
+use super::events::KeyspaceEvents;
+use super::tracking::Tracking;
 use crate::namespace::Namespace;
 use crate::resp::reply::Writer;
-use crate::resp::{KeyspaceEvents, Tracking};
 
 /// The source of a Redis front's pushes.
 pub trait Pushes: Send + Sync {

@@ -15,21 +15,21 @@ const SLEPT_MIN: Duration = Duration::from_millis(500);
 const WAKING: Duration = Duration::from_secs(2);
 
 /// The times at which the process last ran and last resumed.
-pub(crate) struct Awake {
+pub(crate) struct SuspensionDetector {
     start: Instant,
     /// Both times are in milliseconds since the start.
     beat: AtomicU64,
     woke: AtomicU64,
 }
 
-impl Awake {
+impl SuspensionDetector {
     /// Runs the heartbeat until this value is dropped.
     pub fn watch(self: &Arc<Self>) {
         let watched = Arc::downgrade(self);
         tokio::spawn(async move {
-            while let Some(awake) = watched.upgrade() {
-                awake.note(awake.start.elapsed());
-                drop(awake);
+            while let Some(detector) = watched.upgrade() {
+                detector.note(detector.start.elapsed());
+                drop(detector);
                 tokio::time::sleep(BEAT_EVERY).await;
             }
         });
@@ -72,13 +72,13 @@ mod tests {
 
     #[test]
     fn a_process_that_was_silent_has_slept_and_is_waking_for_a_while() {
-        let (awake, ms) = (Awake::new(), Duration::from_millis);
-        awake.note(ms(100));
-        assert!(!awake.had_just_woken(ms(550)));
-        assert!(awake.had_just_woken(ms(9_000)), "before it is noted");
-        awake.note(ms(9_000));
-        assert!(awake.had_just_woken(ms(9_100)));
-        (91..=115).for_each(|beat| awake.note(ms(beat * 100)));
-        assert!(!awake.had_just_woken(ms(11_500)));
+        let (detector, ms) = (SuspensionDetector::new(), Duration::from_millis);
+        detector.note(ms(100));
+        assert!(!detector.had_just_woken(ms(550)));
+        assert!(detector.had_just_woken(ms(9_000)), "before it is noted");
+        detector.note(ms(9_000));
+        assert!(detector.had_just_woken(ms(9_100)));
+        (91..=115).for_each(|beat| detector.note(ms(beat * 100)));
+        assert!(!detector.had_just_woken(ms(11_500)));
     }
 }

@@ -1,16 +1,16 @@
 //! `CLIENT TRACKING`: client-side caching with invalidation messages.
 //!
-//! In a namespace with a history, the connection's [subscriber](crate::fronts::Subscriber) sends them. Elsewhere a
+//! In a namespace with a history, the connection's [subscriber](crate::Subscriber) sends them. Elsewhere a
 //! node is not notified of writes through other nodes. So it invalidates all keys after each reply to a read, as
 //! Redis does after flushing its tracking table. No client keeps a stale value, and clients that always enable
 //! tracking still work.
 
 use bytes::Bytes;
 
-use super::refusal::RequestRefusal;
-use super::reply::{Protocol, Writer};
-use super::request::Request;
-use crate::redis::times::integer;
+use crate::resp::arguments::integer;
+use crate::resp::refusal::Refusal;
+use crate::resp::reply::{Protocol, Writer};
+use crate::resp::request::Request;
 
 const PREFIXES_MAX: usize = 256;
 const PREFIX_BYTES_MAX: usize = 1_024;
@@ -47,12 +47,13 @@ pub enum TrackingMode {
 
 impl Tracking {
     /// The tracking after this request of `CLIENT TRACKING`.
-    pub(super) fn after(self, request: &Request) -> Result<Self, RequestRefusal> {
+    #[doc(hidden)]
+    pub fn after(self, request: &Request) -> Result<Self, Refusal> {
         use TrackingMode::{Broadcast, Off, On, OptIn, OptOut};
         let (mut new, mut modes) = (Self::default(), Vec::new());
         let mut options = request.iter().skip(3);
         while let Some(option) = options.next() {
-            let mut argument = || options.next().ok_or(RequestRefusal::Syntax);
+            let mut argument = || options.next().ok_or(Refusal::Syntax);
             match &option.to_ascii_uppercase()[..] {
                 b"OPTIN" => modes.push(OptIn),
                 b"OPTOUT" => modes.push(OptOut),
@@ -60,15 +61,15 @@ impl Tracking {
                 b"NOLOOP" => new.is_no_loop = true,
                 b"PREFIX" => new.prefixes.push(Bytes::copy_from_slice(argument()?)),
                 b"REDIRECT" => new.redirect = Some(integer(argument()?)?.cast_unsigned()),
-                _ => return Err(RequestRefusal::Syntax),
+                _ => return Err(Refusal::Syntax),
             }
         }
         let is = |word: &[u8]| request.get(2).is_some_and(|given| given.eq_ignore_ascii_case(word));
         new.mode = modes.first().copied().unwrap_or(On);
-        let bad = |text| Err(RequestRefusal::Tracking(text));
+        let bad = |text| Err(Refusal::Tracking(text));
         match (self.mode, new.mode) {
             _ if is(b"off") => return Ok(Self::default()),
-            _ if !is(b"on") => return Err(RequestRefusal::Syntax),
+            _ if !is(b"on") => return Err(Refusal::Syntax),
             _ if !modes.contains(&Broadcast) && !new.prefixes.is_empty() => {
                 return bad("PREFIX option requires BCAST mode to be enabled");
             }
@@ -76,7 +77,7 @@ impl Tracking {
             _ if modes.contains(&Broadcast) => {
                 return bad("OPTIN and OPTOUT are not compatible with BCAST");
             }
-            _ => return Err(RequestRefusal::OptInAndOut),
+            _ => return Err(Refusal::OptInAndOut),
         }
         if self.mode != Off && (self.mode == Broadcast) != (new.mode == Broadcast) {
             return bad("turn tracking off before you switch BCAST on or off");
@@ -101,15 +102,16 @@ impl Tracking {
     }
 
     /// Validates the argument of `CLIENT CACHING`.
-    pub(super) fn check_caching(&self, answer: &[u8]) -> Result<(), RequestRefusal> {
+    #[doc(hidden)]
+    pub fn check_caching(&self, answer: &[u8]) -> Result<(), Refusal> {
         let is = |word: &[u8]| answer.eq_ignore_ascii_case(word);
         match self.mode {
-            TrackingMode::Off => Err(RequestRefusal::NothingTracked),
+            TrackingMode::Off => Err(Refusal::NothingTracked),
             TrackingMode::OptIn if is(b"yes") => Ok(()),
             TrackingMode::OptOut if is(b"no") => Ok(()),
-            _ if is(b"yes") => Err(RequestRefusal::OnlyWith { answer: "YES", mode: "OPTIN" }),
-            _ if is(b"no") => Err(RequestRefusal::OnlyWith { answer: "NO", mode: "OPTOUT" }),
-            _ => Err(RequestRefusal::Syntax),
+            _ if is(b"yes") => Err(Refusal::OnlyWith { answer: "YES", mode: "OPTIN" }),
+            _ if is(b"no") => Err(Refusal::OnlyWith { answer: "NO", mode: "OPTOUT" }),
+            _ => Err(Refusal::Syntax),
         }
     }
 
@@ -119,7 +121,7 @@ impl Tracking {
     }
 
     /// Answers `CLIENT TRACKINGINFO`.
-    pub(super) fn say_info(&self, writer: &mut Writer<'_>) {
+    pub(super) fn write_info(&self, writer: &mut Writer<'_>) {
         let flags: &[&str] = match self.mode {
             TrackingMode::Off => &["off"],
             TrackingMode::On => &["on"],
@@ -142,7 +144,7 @@ impl Tracking {
 }
 
 /// Writes an invalidation of all keys. RESP2 has no such message.
-pub(super) fn say_changed(writer: &mut Writer<'_>) {
+pub fn write_changed(writer: &mut Writer<'_>) {
     if writer.protocol() == Protocol::Resp3 {
         writer.push(2);
         writer.bulk(b"invalidate");

@@ -9,7 +9,7 @@
 //! rejects it immediately.
 
 /// Whether a request of this name is a line of an HTTP request.
-pub(super) fn is_http(name: &[u8]) -> bool {
+pub fn is_http(name: &[u8]) -> bool {
     name.eq_ignore_ascii_case(b"post") || name.eq_ignore_ascii_case(b"host:")
 }
 

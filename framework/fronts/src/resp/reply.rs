@@ -11,7 +11,7 @@ use std::fmt::{self, Write};
 
 use bytes::BytesMut;
 
-use crate::redis::{Shape, Value};
+use super::value::{Shape, Value};
 
 /// A connection's protocol version. Every connection starts with RESP2.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -42,6 +42,7 @@ pub struct Writer<'a> {
 
 impl<'a> Writer<'a> {
     /// A writer at the end of `buffer`.
+    #[inline]
     pub fn new(buffer: &'a mut BytesMut, protocol: Protocol) -> Self {
         Self { buffer, protocol }
     }

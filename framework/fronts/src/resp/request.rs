@@ -16,9 +16,8 @@ use std::ops::Range;
 use bytes::{Buf, Bytes, BytesMut};
 use smallvec::SmallVec;
 
-use crate::redis::parse::Arguments;
-
-use super::stranger::TLS_GREETING;
+use super::arguments::Arguments;
+use super::other_protocols::TLS_GREETING;
 
 /// Finds the requests in one connection's bytes.
 ///
@@ -181,7 +180,8 @@ pub struct Request {
 
 impl Request {
     /// The request with these words; `None` if there is none, or they have 4 GiB.
-    pub(crate) fn of(words: &[Bytes]) -> Option<Self> {
+    #[doc(hidden)]
+    pub fn of(words: &[Bytes]) -> Option<Self> {
         let (frame, mut end) = (Bytes::from(words.concat()), 0);
         let span = |word: &Bytes| {
             end += word.len();
@@ -192,11 +192,13 @@ impl Request {
     }
 
     /// The command's name, as the client spelt it.
+    #[inline]
     pub fn name(&self) -> &[u8] {
         self.get(0).expect("the parser makes no request without a name")
     }
 
     /// The number of arguments. It includes the name, so it is never 0.
+    #[inline]
     pub fn count(&self) -> usize {
         self.arguments.len()
     }
@@ -223,6 +225,7 @@ impl Request {
     }
 
     /// Iterates over all arguments, starting with the name.
+    #[inline]
     pub fn iter(&self) -> impl ExactSizeIterator<Item = &[u8]> {
         self.arguments.iter().map(|span| &self.frame[span.range()])
     }

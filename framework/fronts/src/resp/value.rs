@@ -3,8 +3,6 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::app::Found;
-
 /// A reply in Redis's types.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Value {
@@ -41,29 +39,26 @@ pub enum Shape {
     Keyed,
 }
 
+#[doc(hidden)]
 impl Value {
-    pub(crate) const OK: Self = Self::Status(Bytes::from_static(b"OK"));
+    pub const OK: Self = Self::Status(Bytes::from_static(b"OK"));
 
-    /// A string that was found; null for nothing, and for a collection.
-    pub(crate) fn of(found: Option<Found>) -> Self {
-        found.filter(|found| found.kind().is_none()).map(|found| found.value).into()
-    }
-
-    pub(crate) fn count(count: usize) -> Self {
+    #[inline]
+    pub fn count(count: usize) -> Self {
         (count as u64).into()
     }
 
-    pub(crate) fn shaped(shape: Shape, elements: impl Iterator<Item: Into<Self>>) -> Self {
+    pub fn shaped(shape: Shape, elements: impl Iterator<Item: Into<Self>>) -> Self {
         Self::Shaped(shape, elements.map(Into::into).collect())
     }
 
     /// The lines of a help text.
-    pub(crate) fn lines(lines: &[&'static str]) -> Self {
+    pub fn lines(lines: &[&'static str]) -> Self {
         lines.iter().map(|line| Self::Status((*line).into())).collect()
     }
 
     /// The same with a type of RESP2. Its elements are left as they are.
-    pub(crate) fn into_resp2(self) -> Self {
+    pub fn into_resp2(self) -> Self {
         match self {
             Self::Double(bits) => Self::Bulk(double_text(f64::from_bits(bits)).into()),
             Self::Shaped(Shape::Keyed, flat) => {
@@ -76,7 +71,7 @@ impl Value {
     }
 
     /// The bytes of the strings in it.
-    pub(crate) fn bytes(&self) -> usize {
+    pub fn bytes(&self) -> usize {
         match self {
             Self::Null | Self::NullArray | Self::Integer(_) | Self::Double(_) => 0,
             Self::Bulk(bytes) | Self::Status(bytes) | Self::Error(bytes) => bytes.len(),
@@ -86,36 +81,42 @@ impl Value {
 }
 
 impl From<Bytes> for Value {
+    #[inline]
     fn from(bytes: Bytes) -> Self {
         Self::Bulk(bytes)
     }
 }
 
 impl From<Vec<u8>> for Value {
+    #[inline]
     fn from(bytes: Vec<u8>) -> Self {
         Self::Bulk(bytes.into())
     }
 }
 
 impl From<u64> for Value {
+    #[inline]
     fn from(number: u64) -> Self {
         Self::Integer(number.try_into().unwrap_or(i64::MAX))
     }
 }
 
 impl From<bool> for Value {
+    #[inline]
     fn from(is_true: bool) -> Self {
         Self::Integer(is_true.into())
     }
 }
 
 impl From<f64> for Value {
+    #[inline]
     fn from(number: f64) -> Self {
         Self::Double(number.to_bits())
     }
 }
 
 impl<T: Into<Self>> From<Option<T>> for Value {
+    #[inline]
     fn from(value: Option<T>) -> Self {
         value.map_or(Self::Null, Into::into)
     }

@@ -8,7 +8,6 @@ use bytes::Bytes;
 use super::{Result, Words, float};
 use crate::redis::CommandError;
 use crate::redis::command::{KeyPositions, Name};
-use crate::redis::parse::Arguments;
 use crate::redis::times::integer;
 
 /// The options of `XREAD` or `XREADGROUP`.
@@ -131,13 +130,4 @@ impl Read {
         }
         Ok(read)
     }
-}
-
-/// The indices of the keys of `XREAD` or `XREADGROUP`, as [`Read::parse`] finds them if it succeeds.
-pub(crate) fn stream_keys<A: Arguments + ?Sized>(words: &A) -> Range<usize> {
-    let mut at = 1;
-    while at < words.count() && !words.is(at, "STREAMS") {
-        at += if words.is(at, "NOACK") { 1 } else { 2 + usize::from(words.is(at, "GROUP")) };
-    }
-    at + 1..at + 1 + words.count().saturating_sub(at + 1) / 2
 }

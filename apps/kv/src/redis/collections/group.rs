@@ -3,6 +3,7 @@
 use std::ops::ControlFlow;
 
 use bytes::Bytes;
+use peer_ring_fronts::resp::arguments::Arguments;
 use serde::{Deserialize, Serialize};
 
 use super::pending::Pending;
@@ -11,7 +12,6 @@ use super::{Call, Result};
 use crate::collection::Collection;
 use crate::collection::entries::{EntryKey, decode, encode, key_of};
 use crate::history::Event;
-use crate::redis::parse::Arguments;
 use crate::redis::{CommandError, Shape, Value};
 
 const GROUP_HELP: [&str; 5] = [

@@ -3,6 +3,7 @@
 use std::ops::{ControlFlow, Range};
 
 use bytes::Bytes;
+use peer_ring_fronts::resp::arguments::Arguments;
 use serde::{Deserialize, Serialize};
 
 use super::blocking::Read;
@@ -12,7 +13,6 @@ use super::{Call, Result};
 use crate::collection::Collection;
 use crate::collection::entries::{decode, encode};
 use crate::history::Event;
-use crate::redis::parse::Arguments;
 use crate::redis::{CommandError, Shape, Value};
 
 /// A read without `COUNT` in a group gets at most so many entries, since each takes a write.

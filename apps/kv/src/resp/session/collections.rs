@@ -6,11 +6,14 @@
 use std::time::Duration;
 
 use peer_ring::security::Rights;
+use peer_ring_fronts::Request;
+use peer_ring_fronts::redis::tracking::write_changed;
+use peer_ring_fronts::resp::arguments::Arguments;
+use peer_ring_fronts::resp::failure::fail;
 
 use super::{NextAction, QueuedRequest, Session};
 use crate::app::{Action, Publishing, Reply};
 use crate::redis::command::Name;
-use crate::redis::parse::Arguments;
 use crate::redis::{Op, Program, Value, Words, position};
 use crate::rejection::Rejection;
 use crate::resp::attempts::Attempts;
@@ -18,8 +21,7 @@ use crate::resp::job::Job;
 use crate::resp::node::SessionNode;
 use crate::resp::parse::{Obstacle, check_sizes};
 use crate::resp::refusal::RequestRefusal;
-use crate::resp::reply_format::{ReplyFormat, StoreResult, fail, say_reply};
-use crate::resp::request::Request;
+use crate::resp::reply_format::{ReplyFormat, StoreResult, write_reply};
 
 /// The most commands in a run, and the most bytes of their requests.
 const COMMANDS_MAX: usize = 64;
@@ -43,7 +45,7 @@ impl<N: SessionNode> Session<N> {
         let plan = match self.plan_on_collection(name, &request) {
             Ok(plan) => plan,
             Err(obstacle) => {
-                self.say_obstacle(name, obstacle);
+                self.write_obstacle(name, obstacle);
                 return NextAction::Go;
             }
         };
@@ -58,7 +60,7 @@ impl<N: SessionNode> Session<N> {
         self.track_keys(name, &request);
         let program = match plan {
             Plan::Attempts(attempts) => {
-                self.client.set_blocked(attempts.timeout.is_some());
+                self.state.client.set_blocked(attempts.timeout.is_some());
                 return NextAction::Block(attempts.into());
             }
             Plan::Change(program) => program,
@@ -76,7 +78,7 @@ impl<N: SessionNode> Session<N> {
         let job = Job::Single(ReplyFormat::Ran, None);
         self.queue.push_back(QueuedRequest {
             command: name as usize,
-            since: self.now,
+            since: self.state.now,
             request_bytes,
             job,
         });
@@ -87,7 +89,7 @@ impl<N: SessionNode> Session<N> {
     #[inline]
     pub(in crate::resp) fn send_run(&mut self) {
         if let Some(Run { sequence, program, .. }) = self.run.take() {
-            let mut requests = self.asking.for_request(sequence, self.output.len());
+            let mut requests = self.asking.for_request(sequence, self.state.output.len());
             requests.ask(program.ops.len() as u32, Action::Redis(program.into()));
         }
     }
@@ -102,23 +104,23 @@ impl<N: SessionNode> Session<N> {
         };
         // Between them lie only requests that were refused.
         let places = self.queue.range_mut(at..).filter(|it| !it.job.is_done());
-        let mut requests = self.asking.for_request(self.first, self.output.len());
+        let mut requests = self.asking.for_request(self.first, self.state.output.len());
         for (place, answer) in places.zip(answers) {
             let only_reads = super::is_read(place.command);
             let answer = answer.map_err(|it| if only_reads { it.without_effect() } else { it });
             _ = place.job.answer(0, answer, &mut requests);
         }
-        self.say_known();
+        self.write_known();
     }
 
     /// Whether a blocked client is still its user, and has the rights to take elements.
     pub(in crate::resp) fn may_go_on(&mut self) -> bool {
-        let (before, had_password) = (self.access.rights(), self.access.has_password());
+        let (before, had_password) = (self.state.access.rights(), self.state.access.has_password());
         self.begin_turn();
-        had_password == self.access.has_password()
+        had_password == self.state.access.has_password()
             && [Rights::READ, Rights::WRITE]
                 .into_iter()
-                .all(|it| !before.contains(it) || self.access.rights().contains(it))
+                .all(|it| !before.contains(it) || self.state.access.rights().contains(it))
     }
 
     /// Writes the reply to a request that took attempts, of which the last took this time.
@@ -128,17 +130,14 @@ impl<N: SessionNode> Session<N> {
         result: &Result<Value, peer_ring::Failure>,
         time: Duration,
     ) {
-        self.client.set_blocked(false);
+        self.state.client.set_blocked(false);
         self.begin_turn();
-        self.say_after(name as usize, time, |writer| match result {
-            Ok(reply) => say_reply(reply, writer),
+        self.write_after(name as usize, time, |writer| match result {
+            Ok(reply) => write_reply(reply, writer),
             Err(failure) => fail(failure, writer),
         });
         if self.keeps_untracked() && super::is_read(name as usize) {
-            crate::resp::tracking::say_changed(&mut crate::resp::reply::Writer::new(
-                &mut self.output,
-                self.protocol,
-            ));
+            write_changed(&mut self.state.writer());
         }
     }
 
@@ -152,7 +151,12 @@ impl<N: SessionNode> Session<N> {
     ) -> Reply {
         let mut refusal = None;
         for request in commands.iter().filter_map(|words| Request::of(words)) {
-            match self.module_of(&request).map(|module| self.defer(module, &request)) {
+            match self
+                .state
+                .front
+                .find_in_modules(request.name())
+                .map(|module| self.defer(module, &request))
+            {
                 Some(Ok(deferred)) => (deferred.effect)(),
                 Some(Err(why)) => refusal = Some(why),
                 // A store without pub/sub has no subscribers.
@@ -172,11 +176,11 @@ impl<N: SessionNode> Session<N> {
     }
 
     fn plan_on_collection(&self, name: Name, request: &Request) -> Result<Plan, Obstacle> {
-        self.access.check(name, request)?;
+        self.check_access(name, request)?;
         if self.namespace.is_closed {
             return Err(RequestRefusal::Rejected(Rejection::NoNamespace).into());
         }
-        check_sizes(name, request, &self.front.limits)?;
+        check_sizes(name, request, &self.state.front.limits)?;
         let (words, terms) = (Words::new(name, request.all(0..request.count())), self.terms());
         Ok(match Attempts::of(name, &words, self.asking.database(), &terms) {
             Some(attempts) => Plan::Attempts(attempts),
@@ -189,7 +193,7 @@ impl<N: SessionNode> Session<N> {
     }
 
     fn may_join(&self, next: &Program, request_bytes: usize) -> bool {
-        let bytes_max = REQUEST_BYTES_MAX.min(self.front.limits.value_bytes_max as usize / 2);
+        let bytes_max = REQUEST_BYTES_MAX.min(self.state.front.limits.value_bytes_max as usize / 2);
         self.run.as_ref().is_some_and(|Run { program, request_bytes: before, .. }| {
             program.position == next.position
                 && program.ops.len() < COMMANDS_MAX

@@ -2,9 +2,13 @@
 
 use std::time::Instant;
 
-use super::{NextAction, Session};
+use peer_ring_fronts::class::Outcome;
+use peer_ring_fronts::redis::tracking::write_changed;
+use peer_ring_fronts::resp::failure::fail;
+use peer_ring_fronts::{Request, Writer};
+
+use super::{NextAction, Session, Work};
 use crate::client::KvClient;
-use crate::fronts::metrics::Outcome;
 use crate::level::Level;
 use crate::redis::Value;
 use crate::redis::command::{KeyPositions, Name};
@@ -13,9 +17,7 @@ use crate::resp::levels::{self, Caller, LevelRequest, Trouble};
 use crate::resp::node::SessionNode;
 use crate::resp::parse::{Obstacle, check_sizes};
 use crate::resp::refusal::RequestRefusal;
-use crate::resp::reply::Writer;
-use crate::resp::reply_format::{fail, say_reply};
-use crate::resp::request::Request;
+use crate::resp::reply_format::write_reply;
 
 impl<N: SessionNode> Session<N> {
     /// Whether [`Session::start_on_level`] is to start this command.
@@ -30,15 +32,15 @@ impl<N: SessionNode> Session<N> {
             return NextAction::Wait(request);
         }
         match self.parse_on_level(name, &request) {
-            Ok(parsed) => return NextAction::Serve(name, parsed.into()),
-            Err(obstacle) => self.say_obstacle(name, obstacle),
+            Ok(parsed) => return NextAction::Perform(Work::OnLevel(name, parsed.into())),
+            Err(obstacle) => self.write_obstacle(name, obstacle),
         }
         NextAction::Go
     }
 
     fn parse_on_level(&mut self, name: Name, request: &Request) -> Result<LevelRequest, Obstacle> {
         let refused = |rejection| Obstacle::from(RequestRefusal::Rejected(rejection));
-        check_sizes(name, request, &self.front.limits)?;
+        check_sizes(name, request, &self.state.front.limits)?;
         if name == Name::Session {
             if self.namespace.level != Some(Level::Causal) {
                 return Err(refused(Rejection::NotCausal));
@@ -70,22 +72,17 @@ impl<N: SessionNode> Session<N> {
         let values_bytes_max = self.asking.flow.values_bytes_max();
         let result =
             Caller { client, session: &mut self.causal, values_bytes_max }.serve(request).await;
-        let start = self.output.len();
-        let outcome = say(&result, &mut Writer::new(&mut self.output, self.protocol));
-        if outcome != Outcome::Done {
-            self.front.errors.count(&self.output[start..]);
+        self.state.reply(name as usize, since.elapsed(), |writer| write(&result, writer));
+        if self.state.client.caches_reads() && super::is_read(name as usize) {
+            write_changed(&mut self.state.writer());
         }
-        if self.client.keeps() && super::is_read(name as usize) {
-            crate::resp::tracking::say_changed(&mut Writer::new(&mut self.output, self.protocol));
-        }
-        self.tally.add(&self.front.metrics, name as usize, outcome, since.elapsed());
         self.begin_turn();
     }
 }
 
-fn say(result: &Result<Value, Trouble>, writer: &mut Writer<'_>) -> Outcome {
+fn write(result: &Result<Value, Trouble>, writer: &mut Writer<'_>) -> Outcome {
     let refusal = match result {
-        Ok(reply) => return say_reply(reply, writer),
+        Ok(reply) => return write_reply(reply, writer),
         Err(Trouble::Unserved(Unserved::Failed(failure))) => return fail(failure, writer),
         Err(Trouble::Unserved(Unserved::Rejected(rejection))) => {
             &RequestRefusal::Rejected(*rejection)

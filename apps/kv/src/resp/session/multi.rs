@@ -1,8 +1,9 @@
 //! `MULTI`, `EXEC`, `DISCARD`, `WATCH` and `UNWATCH`.
 
+use peer_ring_fronts::class::{Class, Outcome};
+use peer_ring_fronts::{Deferred, Request};
+
 use super::Session;
-use crate::fronts::Deferred;
-use crate::fronts::metrics::{Class, Outcome};
 use crate::redis::Op;
 use crate::redis::command::{KeyPositions, Name};
 use crate::resp::exec::Exec;
@@ -10,7 +11,6 @@ use crate::resp::job::{MultiCommandRequest, RequestPlan};
 use crate::resp::node::SessionNode;
 use crate::resp::parse::{Obstacle, check_sizes};
 use crate::resp::refusal::RequestRefusal;
-use crate::resp::request::Request;
 use crate::resp::transaction::{Queued, Transaction};
 
 impl<N: SessionNode> Session<N> {
@@ -23,7 +23,7 @@ impl<N: SessionNode> Session<N> {
             }
             (Name::Multi, None) => {
                 self.transaction = Some(Transaction::default());
-                return self.say_status(name, "OK");
+                return self.write_status(name, "OK");
             }
             (Name::Exec, None) => RequestRefusal::WithoutMulti { command: "EXEC" },
             (Name::Discard, None) => RequestRefusal::WithoutMulti { command: "DISCARD" },
@@ -33,10 +33,10 @@ impl<N: SessionNode> Session<N> {
             },
             _ => {
                 self.asking.watches.take();
-                return self.say_status(name, "OK");
+                return self.write_status(name, "OK");
             }
         };
-        self.say_refusal(name as usize, &refusal);
+        self.write_refusal(name as usize, &refusal);
     }
 
     /// Whether a `WATCH` may run. If not, it has been answered.
@@ -45,20 +45,20 @@ impl<N: SessionNode> Session<N> {
             Some(_) => Err(RequestRefusal::WatchInsideMulti),
             None => self.asking.watches.check_room(request.count() - 1),
         };
-        verdict.inspect_err(|refusal| self.say_refusal(Name::Watch as usize, refusal)).is_ok()
+        verdict.inspect_err(|refusal| self.write_refusal(Name::Watch as usize, refusal)).is_ok()
     }
 
     /// Adds a command to the open transaction.
     pub(super) fn queue_for_exec(&mut self, name: Name, request: Request) {
         match self.try_queue(name, request) {
-            Ok(()) => self.say_status(name, "QUEUED"),
-            Err(obstacle) => self.say_obstacle(name, obstacle),
+            Ok(()) => self.write_status(name, "QUEUED"),
+            Err(obstacle) => self.write_obstacle(name, obstacle),
         }
     }
 
     fn try_queue(&mut self, name: Name, request: Request) -> Result<(), Obstacle> {
-        let (row, limits) = (name.row(), &self.front.limits);
-        self.access.check(name, &request)?;
+        let (row, limits) = (name.row(), &self.state.front.limits);
+        self.check_access(name, &request)?;
         let is_on_keys =
             row.keys != KeyPositions::None && row.class != Class::Local && !self.is_on_level(name);
         if !is_on_keys && !matches!(name, Name::Ping | Name::Echo | Name::Time | Name::Unwatch) {
@@ -92,7 +92,7 @@ impl<N: SessionNode> Session<N> {
                 }
             };
             // The user may have lost a right meanwhile.
-            self.access.check(*name, request)?;
+            self.check_access(*name, request)?;
             ops.push(terms.queued_op(*name, request)?);
         }
         match watched {
@@ -102,7 +102,7 @@ impl<N: SessionNode> Session<N> {
                 );
                 self.begin(Name::Exec, bytes, RequestPlan::Many(exec.into()));
             }
-            None => self.say_now(Name::Exec as usize, |writer| {
+            None => self.write_now(Name::Exec as usize, |writer| {
                 writer.null_array();
                 Outcome::Done
             }),

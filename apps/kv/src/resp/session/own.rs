@@ -4,27 +4,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use peer_ring::security::audit;
-use peer_ring_core::failure::Failure;
+use peer_ring_fronts::class::Outcome;
+use peer_ring_fronts::redis::catalogue::write_command;
+use peer_ring_fronts::redis::client::write_client;
+use peer_ring_fronts::redis::hello::write_hello;
+use peer_ring_fronts::resp::arguments::Arguments;
+use peer_ring_fronts::resp::refusal::{Refusal, write_unknown_command};
+use peer_ring_fronts::{Request, TrackingMode, Writer};
 
-use super::pushes::SessionPushes;
-use super::{NextAction, QueuedRequest, Session};
-use crate::fronts::metrics::Outcome;
+use super::{NextAction, QueuedRequest, Session, Work};
 use crate::redis::command::Name;
-use crate::redis::parse::Arguments;
 use crate::redis::times::integer;
-use crate::resp::UNKNOWN_AT;
-use crate::resp::acl::say_acl;
-use crate::resp::catalogue::say_command;
-use crate::resp::client::say_client;
-use crate::resp::hello::{HelloArgs, say_hello};
+use crate::resp::acl::write_acl;
 use crate::resp::job::Job;
 use crate::resp::node::SessionNode;
-use crate::resp::refusal::{RequestRefusal, unknown_command};
-use crate::resp::reply::{Protocol, Writer};
-use crate::resp::reply_format::fail;
-use crate::resp::request::{ProtocolError, Request};
-use crate::resp::settings::say_config;
+use crate::resp::refusal::RequestRefusal;
+use crate::resp::settings::write_config;
 use crate::resp::transaction::Transaction;
 
 impl<N: SessionNode> Session<N> {
@@ -36,79 +31,58 @@ impl<N: SessionNode> Session<N> {
             return tracking;
         }
         match name {
-            Name::Info => return NextAction::Info(request),
+            Name::Info => return NextAction::Perform(Work::Info(request)),
             Name::Hello => {
                 if let Err(refusal) = self.hello(&request) {
                     self.refuse(name as usize, &refusal);
                 }
             }
-            Name::Auth => match self.access.auth(&request) {
-                Ok(()) => self.say_local(name, &request),
-                Err(refusal) => self.refuse(name as usize, &refusal),
+            Name::Auth => match self.state.access.auth(&request) {
+                Ok(()) => self.write_local(name, &request),
+                Err(refusal) => self.refuse(name as usize, &refusal.into()),
             },
             Name::Reset => {
-                self.protocol = Protocol::default();
+                self.state.reset();
                 self.transaction = None;
                 self.asking.watches.take();
-                self.asking.select(self.front.namespace.clone());
+                self.asking.select(self.state.front.namespace.clone());
                 self.causal = crate::client::Session::default();
-                self.pushes = SessionPushes::default();
-                self.client.reset();
-                self.access.log_out();
-                self.say_status(name, "RESET");
+                (self.tracked, self.is_exception) = (TrackingMode::Off, false);
+                self.write_status(name, "RESET");
             }
             Name::Select => match self.select(&request) {
-                Ok(()) => self.say_status(name, "OK"),
+                Ok(()) => self.write_status(name, "OK"),
                 Err(refusal) => self.refuse(name as usize, &refusal),
             },
             Name::Multi | Name::Exec | Name::Discard | Name::Unwatch => self.control(name),
-            _ => self.say_local(name, &request),
+            _ => self.write_local(name, &request),
         }
         if name == Name::Quit { NextAction::Close } else { NextAction::Go }
     }
 
     /// Writes the reply to `INFO`.
-    pub(in crate::resp) fn say_info(&mut self, text: &str) {
-        self.say_now(Name::Info as usize, |writer| {
+    pub(in crate::resp) fn write_info(&mut self, text: &str) {
+        self.write_now(Name::Info as usize, |writer| {
             writer.verbatim(text);
             Outcome::Done
         });
     }
 
-    /// Writes a protocol error after all other replies.
-    pub(in crate::resp) fn say_protocol_error(&mut self, error: ProtocolError) {
-        self.say_now(UNKNOWN_AT, |writer| {
-            writer.error("ERR", error);
-            Outcome::Refused
-        });
-    }
-
-    /// Writes an overload error after all other replies.
-    pub(in crate::resp) fn say_overloaded(&mut self) {
-        self.say_now(UNKNOWN_AT, |writer| fail(&Failure::Overloaded, writer));
-    }
-
-    /// Writes the error for a large request of a client that has not logged in.
-    pub(in crate::resp) fn say_not_logged_in(&mut self) {
-        audit::refused(self.client.address(), None, "a large request", "not logged in");
-        self.refuse(UNKNOWN_AT, &RequestRefusal::NotLoggedIn);
-    }
-
     /// Rejects a request, and aborts the open transaction, if any.
     pub(super) fn refuse(&mut self, command: usize, refusal: &RequestRefusal) {
         self.transaction.iter_mut().for_each(Transaction::abort);
-        self.say_refusal(command, refusal);
+        self.write_refusal(command, refusal);
     }
 
-    pub(super) fn say_status(&mut self, name: Name, text: &str) {
-        self.say_now(name as usize, |writer| {
+    pub(super) fn write_status(&mut self, name: Name, text: &str) {
+        self.write_now(name as usize, |writer| {
             writer.simple(text);
             Outcome::Done
         });
     }
 
-    pub(super) fn say_refusal(&mut self, command: usize, refusal: &RequestRefusal) {
-        self.say_now(command, |writer| {
+    pub(super) fn write_refusal(&mut self, command: usize, refusal: &RequestRefusal) {
+        self.write_now(command, |writer| {
             writer.error(refusal.code(), refusal);
             Outcome::Refused
         });
@@ -117,59 +91,49 @@ impl<N: SessionNode> Session<N> {
     /// Rejects an unknown command.
     pub(super) fn refuse_unknown(&mut self, request: &Request) {
         self.transaction.iter_mut().for_each(Transaction::abort);
-        self.say_now(UNKNOWN_AT, |writer| {
-            writer.error_bytes("ERR", &unknown_command(request));
-            Outcome::Refused
+        self.write_now(self.state.front.unknown_index(), |writer| {
+            write_unknown_command(request, writer)
         });
     }
 
     fn select(&mut self, request: &Request) -> Result<(), RequestRefusal> {
-        let number =
-            u8::try_from(integer(request.word(1))?).or(Err(RequestRefusal::NoSuchDatabase))?;
+        let number = u8::try_from(integer(request.word(1))?).or(Err(Refusal::NoSuchDatabase))?;
         self.asking
-            .select(self.front.namespace.database(number).ok_or(RequestRefusal::NoSuchDatabase)?);
-        self.client.set_database(number);
+            .select(self.state.front.namespace.database(number).ok_or(Refusal::NoSuchDatabase)?);
+        self.state.client.set_database(number);
         Ok(())
     }
 
     fn hello(&mut self, request: &Request) -> Result<(), RequestRefusal> {
-        let HelloArgs { protocol, name, login } = HelloArgs::read(request)?;
-        match login {
-            Some((user, password)) => self.access.log_in(user, password)?,
-            None if self.access.is_logged_in() => {}
-            None => return Err(RequestRefusal::HelloWithoutLogin),
-        }
-        if let Some(protocol) = protocol {
-            self.protocol = protocol;
-            self.client.set_protocol(protocol);
-        }
-        if let Some(name) = name {
-            self.client.set_name(name);
-        }
-        let id = self.client.id();
-        self.say_now(Name::Hello as usize, |writer| {
-            say_hello(id, writer);
+        self.state.hello(request)?;
+        let id = self.state.client.id();
+        self.write_now(Name::Hello as usize, |writer| {
+            write_hello(id, writer);
             Outcome::Done
         });
         Ok(())
     }
 
-    fn say_local(&mut self, name: Name, request: &Request) {
-        let (front, client) = (Arc::clone(&self.front), Arc::clone(&self.client));
+    fn write_local(&mut self, name: Name, request: &Request) {
+        let (front, client) = (Arc::clone(&self.state.front), Arc::clone(&self.state.client));
         let (namespace, memory_bytes_max) = (self.namespace, self.asking.node.memory_bytes_max());
-        self.say_now(name as usize, |writer| {
-            let said = match name {
-                Name::Config => say_config(request, (&front, &namespace), memory_bytes_max, writer),
-                Name::Command => say_command(request, writer),
-                Name::Client => say_client(request, &client, &front, writer),
-                Name::Acl => say_acl(request, &client, &front, writer),
+        self.write_now(name as usize, |writer| {
+            let written = match name {
+                Name::Config => {
+                    write_config(request, (&front, &namespace), memory_bytes_max, writer)
+                }
+                Name::Command => {
+                    write_command(request, &front.commands, writer).map_err(Into::into)
+                }
+                Name::Client => write_client(request, &client, &front, writer).map_err(Into::into),
+                Name::Acl => write_acl(request, &client, &front, writer),
                 // Only QUIT and an accepted AUTH remain.
                 _ => {
                     writer.simple("OK");
                     Ok(())
                 }
             };
-            match said {
+            match written {
                 Ok(()) => Outcome::Done,
                 Err(refusal) => {
                     writer.error(refusal.code(), &refusal);
@@ -180,39 +144,37 @@ impl<N: SessionNode> Session<N> {
     }
 
     /// Writes a local reply, in request order.
-    pub(super) fn say_now(
+    pub(in crate::resp) fn write_now(
         &mut self,
         command: usize,
         write: impl FnOnce(&mut Writer<'_>) -> Outcome,
     ) {
-        self.say_after(command, Duration::ZERO, write);
+        self.write_after(command, Duration::ZERO, write);
     }
 
     /// The same for a request that has taken this time.
-    pub(super) fn say_after(
+    pub(super) fn write_after(
         &mut self,
         command: usize,
         time: Duration,
         write: impl FnOnce(&mut Writer<'_>) -> Outcome,
     ) {
-        let outcome = if self.queue.is_empty() {
-            let start = self.output.len();
-            let outcome = write(&mut Writer::new(&mut self.output, self.protocol));
-            if outcome != Outcome::Done {
-                self.front.errors.count(&self.output[start..]);
-            }
-            outcome
-        } else {
-            let mut reply = BytesMut::new();
-            let outcome = write(&mut Writer::new(&mut reply, self.protocol));
-            if outcome != Outcome::Done {
-                self.front.errors.count(&reply);
-            }
-            self.asking.flow.hold(reply.len());
-            let job = Job::Answered(Bytes::from(reply));
-            self.queue.push_back(QueuedRequest { command, since: self.now, request_bytes: 0, job });
-            outcome
-        };
-        self.tally.add(&self.front.metrics, command, outcome, time);
+        if self.queue.is_empty() {
+            return self.state.reply(command, time, write);
+        }
+        let mut reply = BytesMut::new();
+        let outcome = write(&mut Writer::new(&mut reply, self.state.protocol));
+        if outcome != Outcome::Done {
+            self.state.front.errors.count(&reply);
+        }
+        self.asking.flow.hold(reply.len());
+        let job = Job::Answered(Bytes::from(reply));
+        self.queue.push_back(QueuedRequest {
+            command,
+            since: self.state.now,
+            request_bytes: 0,
+            job,
+        });
+        self.state.tally.add(&self.state.front.metrics, command, outcome, time);
     }
 }

@@ -7,18 +7,20 @@ mod transaction;
 mod words;
 
 use std::net::SocketAddr;
-use std::time::Duration;
 
+use bytes::BytesMut;
 use peer_ring_core::failure::Failure;
 use peer_ring_core::hlc::Stamp;
 use peer_ring_core::id::{Epoch, NodeId};
 use peer_ring_core::key::Partitions;
 use peer_ring_core::record::Version;
+use peer_ring_fronts::redis::front::RedisFront;
+use peer_ring_fronts::resp::refusal::write_protocol_error;
+use peer_ring_fronts::{FrontConfig, FrontSecurity, Limits, RedisConfig};
 
 use super::super::request::{Limits as ProtocolLimits, ProtocolError, RequestParser};
 use super::*;
 use crate::app::{Action, Command, Expiry, Found, Reply};
-use crate::fronts::config::{Limits, RedisConfig};
 use crate::namespace::{Namespace, Settings};
 
 const NOW: u64 = 1_000_000;
@@ -68,14 +70,18 @@ impl World {
 
     fn with(limits: Limits, config: RedisConfig, settings: Settings) -> Self {
         let address = SocketAddr::from(([127, 0, 0, 1], 6379));
-        let metrics = Arc::new(super::super::metrics(&[]));
-        let bounds = (limits, Duration::ZERO);
+        let config = FrontConfig { redis: Some(config), limits, ..FrontConfig::default() };
         let namespace = Namespace::default();
         let namespaces = crate::Namespaces::new([(namespace.clone(), settings)].into());
-        let front = Front::new(&config, namespace, &namespaces, bounds, address, metrics);
+        let store = Arc::new(StoreFront::new(&config, &namespace, &namespaces));
+        let (security, commands) = (FrontSecurity::default(), crate::resp::commands(namespace));
+        let front = RedisFront::new(&config, &security, address, commands, []);
         let client = front.clients.enter(address, address);
         let node = Fake { asked: Vec::new(), partitions: Partitions::new(4), has_old_wire: true };
-        Self { session: Session::new(Arc::new(front), client, node), waiting: None }
+        Self {
+            session: Session::new(SessionState::new(Arc::new(front), client), store, node),
+            waiting: None,
+        }
     }
 
     /// Sends a line, which the session starts if it can.
@@ -100,10 +106,10 @@ impl World {
                     self.waiting = Some(request);
                     return;
                 }
-                NextAction::Info(_) => self.session.say_info("# Server"),
-                NextAction::Serve(..) => unreachable!("the namespace is plain"),
+                NextAction::Perform(Work::Info(_)) => self.session.write_info("# Server"),
+                NextAction::Perform(Work::OnLevel(..)) => unreachable!("the namespace is plain"),
                 NextAction::Block(_) => unreachable!("no line blocks"),
-                NextAction::Module(..) | NextAction::Track(_) => {
+                NextAction::Module(..) | NextAction::Perform(Work::Track(_)) => {
                     unreachable!("the front has no module")
                 }
                 NextAction::Go | NextAction::Close | NextAction::HangUp => {}
@@ -126,7 +132,7 @@ impl World {
 
     /// The output since the last call.
     fn told(&mut self) -> String {
-        self.session.output.split().escape_ascii().to_string().replace("\\r\\n", " ")
+        self.session.state.output.split().escape_ascii().to_string().replace("\\r\\n", " ")
     }
 }
 

@@ -49,7 +49,7 @@ pub(super) fn respond<T: AsEvent + Send, E: Into<Problem> + Send>(
             match event {
                 Ok(event) => event.write(&mut text),
                 Err(problem) => {
-                    write_event(&mut text, "end", &problem.parts().1);
+                    write_event(&mut text, "end", &problem.into_error().json());
                     return Some((text, None));
                 }
             }

@@ -1,9 +1,8 @@
-//! The errors of the HTTP front, in the form of the store's.
+//! The errors of the HTTP front.
 
-use axum::Json;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use serde_json::{Value, json};
+use peer_ring_fronts::HttpError;
 
 use crate::message::Refusal;
 use crate::node::TooSlow;
@@ -24,8 +23,7 @@ impl Problem {
         Self::Bad(why.into())
     }
 
-    /// Its status, and its description.
-    pub fn parts(self) -> (StatusCode, Value) {
+    pub fn into_error(self) -> HttpError {
         let (status, code) = match &self {
             Self::Bad(_) => (StatusCode::BAD_REQUEST, "bad_parameter"),
             Self::NoBody => (StatusCode::REQUEST_TIMEOUT, "no_body"),
@@ -57,10 +55,7 @@ impl Problem {
             Self::TooSlow => TooSlow.to_string(),
             Self::Watch(why) => why.to_string(),
         };
-        (
-            status,
-            json!({ "error": { "code": code, "message": message, "may_have_happened": false } }),
-        )
+        HttpError::new(status, code, message)
     }
 }
 
@@ -84,7 +79,6 @@ impl From<TooSlow> for Problem {
 
 impl IntoResponse for Problem {
     fn into_response(self) -> Response {
-        let (status, body) = self.parts();
-        (status, Json(body)).into_response()
+        self.into_error().into_response()
     }
 }

@@ -81,7 +81,9 @@ fn a_change_of_language_waits_for_the_replies_before_it() {
 fn the_last_word_comes_after_all_others() {
     let mut world = World::new();
     world.types("GET a");
-    world.session.say_protocol_error(ProtocolError::InvalidBulkLength);
+    let (unknown, error) =
+        (world.session.state.front.unknown_index(), ProtocolError::InvalidBulkLength);
+    world.session.write_now(unknown, |writer| write_protocol_error(error, writer));
     world.answers(0, nothing());
     assert_eq!(world.told(), "$-1 -ERR Protocol error: invalid bulk length ");
     assert!(world.session.is_idle());

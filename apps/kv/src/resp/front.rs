@@ -1,0 +1,40 @@
+//! What the store's sessions share, besides the state of the Redis front itself.
+
+use peer_ring_fronts::FrontConfig;
+use peer_ring_fronts::redis::front::AppCommands;
+
+use super::pace::Pace;
+use super::scripts::Scripts;
+use super::terms::NamespaceTerms;
+use crate::namespace::{Namespace, Namespaces};
+use crate::redis::command::ALL;
+
+/// The store's part of a Redis front.
+pub(crate) struct StoreFront {
+    /// As the node is configured.
+    pub(super) terms: NamespaceTerms,
+    pub(super) allows_flush: bool,
+    pub(super) pace: Pace,
+    pub(super) scripts: Scripts,
+}
+
+impl StoreFront {
+    /// That of a front of `namespace`.
+    pub(crate) fn new(
+        config: &FrontConfig,
+        namespace: &Namespace,
+        namespaces: &Namespaces,
+    ) -> Self {
+        Self {
+            terms: NamespaceTerms::of(namespace, namespaces),
+            allows_flush: config.redis.as_ref().is_some_and(|redis| redis.allow_flush),
+            pace: Pace::new(),
+            scripts: Scripts::default(),
+        }
+    }
+}
+
+/// The store's commands, for a front of `namespace`.
+pub(crate) fn commands(namespace: Namespace) -> AppCommands {
+    AppCommands { namespace, specs: ALL.iter().map(|name| *name.row()).collect() }
+}

@@ -1,0 +1,57 @@
+//! The Redis commands of [modules](crate::Module).
+
+use std::pin::Pin;
+
+use peer_ring::security::Rights;
+
+use super::replies::Replies;
+use crate::resp::request::Request;
+use crate::resp::spec::CommandSpec;
+use crate::resp::value::Value;
+
+/// A command for the Redis front. Scripts can use only `publish` and `spublish`, which are then
+/// [deferred](RedisCommand::defer).
+pub trait RedisCommand: Send + Sync {
+    /// Its name, in lower case.
+    fn name(&self) -> &'static str;
+
+    /// Its row: the arity that the front checks before it passes a request on, and what `COMMAND` reports on a node
+    /// without the store. By default it takes any arguments.
+    fn spec(&self) -> CommandSpec {
+        CommandSpec::new(self.name(), -1)
+    }
+
+    /// The rights that it needs in its module.
+    fn rights(&self) -> Rights {
+        Rights::WRITE
+    }
+
+    /// Whether a client may send it while it is subscribed, and speaks RESP2.
+    fn is_for_subscribers(&self) -> bool {
+        false
+    }
+
+    /// Prepares a request for the end of a transaction.
+    ///
+    /// # Errors
+    /// Why the transaction cannot have it, for the client.
+    fn defer(&self, _: &Request) -> Result<Deferred, String> {
+        Err("Command not allowed inside a transaction".to_owned())
+    }
+
+    /// Serves requests that follow each other in a pipeline, and writes one reply for each, in order.
+    /// Earlier requests have been answered, and later ones wait.
+    fn serve<'a>(
+        &'a self,
+        requests: &'a [Request],
+        replies: Replies<'a>,
+    ) -> Pin<Box<dyn Future<Output = ()> + 'a>>;
+}
+
+/// A module's request in a transaction.
+pub struct Deferred {
+    /// Its reply.
+    pub reply: Value,
+    /// Its effect. It runs only when all commands of the transaction have run.
+    pub effect: Box<dyn FnOnce()>,
+}
