@@ -8,35 +8,13 @@
 //!
 //! Each connection is one task on one of the node's threads (see [`peer_ring_fronts`]). In each turn, the
 //! task reads the available bytes, starts every request in them, submits the commands as a batch,
-//! and writes all ready replies with one call. `parse.rs` interprets requests. Requests that need
-//! several commands are in `gather.rs` (many keys), `chain.rs` (a read, then a write), `exec.rs` (a
-//! transaction), `attempts.rs` (blocking commands), `sweep.rs` and `keys.rs` (every partition). `levels.rs` serves namespaces that are causal
+//! and writes all ready replies with one call. `peer-ring-kv-core` interprets requests, and chooses
+//! the commands that serve them. `attempts.rs` serves blocking commands, and `levels.rs` namespaces that are causal
 //! or have siblings. Other fronts can reuse the codec, [`request`] and [`reply`].
 //!
 //! **Differences from Redis.** A command returns after a quorum of replicas has responded, or with
 //! an error that reports whether it may have happened. Only keys with one hash tag are read and changed as one.
 //! A command on keys of several tags runs as separate commands.
-//!
-//! What interprets requests needs no runtime. The simulator runs it through `lone.rs`.
-
-mod chain;
-mod exec;
-mod flow;
-mod gather;
-mod job;
-mod key_order;
-mod keys;
-#[doc(hidden)]
-pub mod lone;
-mod node;
-mod parse;
-mod refusal;
-mod reply_format;
-mod scripts;
-mod sweep;
-mod tag;
-mod terms;
-mod transaction;
 
 #[cfg(feature = "server")]
 mod access;
@@ -72,3 +50,5 @@ pub use peer_ring_fronts::resp::{reply, request};
 #[cfg(feature = "server")]
 #[doc(inline)]
 pub use peer_ring_fronts::{KeyspaceEvents, Replies, Tracking, TrackingMode};
+#[doc(hidden)]
+pub use peer_ring_kv_core::resp::lone;

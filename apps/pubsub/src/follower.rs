@@ -22,8 +22,8 @@ use peer_ring_core::failure::Failure;
 use peer_ring_core::id::PartitionId;
 use peer_ring_core::key::{Key, Partitions};
 use peer_ring_core::planted;
-use peer_ring_kv::history::{Answer, Page, Poll, Query};
-use peer_ring_kv::{Action, Command, Namespace, Quorum, Reply};
+use peer_ring_kv_core::history::{Answer, Page, Poll, Query};
+use peer_ring_kv_core::{Action, Command, Namespace, Quorum, Reply};
 
 use crate::hub::{Out, SubscriberId, Ticket};
 use crate::settings::Settings;

@@ -12,9 +12,9 @@ use peer_ring_core::id::{Epoch, Seat};
 use peer_ring_core::key::{Key, Partitions};
 use peer_ring_core::peer::Entry;
 use peer_ring_core::view::{PeerState, View};
-use peer_ring_kv::history::Update;
-use peer_ring_kv::long_key::PLAIN_BYTES_MAX;
-use peer_ring_kv::{Command, Namespace, Reply};
+use peer_ring_kv_core::history::Update;
+use peer_ring_kv_core::long_key::PLAIN_BYTES_MAX;
+use peer_ring_kv_core::{Command, Namespace, Reply};
 
 use crate::broker::Broker;
 use crate::follower::Follower;

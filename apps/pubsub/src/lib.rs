@@ -1,7 +1,7 @@
 //! Pub/sub for a peer-ring cluster: **topics**, which keep nothing, and **watches**, which miss no update of a key.
 //!
 //! Each node has one [`Hub`]. Its broker tells the other nodes what its subscribers want, and sends a message only
-//! where it is wanted (`broker.rs`). Its followers read the [history](peer_ring_kv::history) of the store for its
+//! where it is wanted (`broker.rs`). Its followers read the [history](peer_ring_kv_core::history) of the store for its
 //! watches (`follower.rs`). The hub is pure, and runs in the simulator as it does in production.
 //!
 //! `PubSub` runs it on a node. The feature `fronts` adds Redis's commands and server-sent events.
@@ -47,6 +47,6 @@ pub use hub::Hub;
 pub use message::{Delivery, Filter, Message, Refusal, Space};
 #[cfg(feature = "node")]
 pub use node::{PubSub, Subscription, TooSlow, Watching};
-pub use peer_ring_kv::history::{Cursor, Event, Update, Value};
+pub use peer_ring_kv_core::history::{Cursor, Event, Update, Value};
 pub use settings::Settings;
 pub use watch::{Watch, WatchError, WatchEvent};

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use peer_ring_kv::glob;
+use peer_ring_kv_core::glob;
 use thiserror::Error;
 
 /// The longest name of a topic.

@@ -18,9 +18,9 @@ use futures::task::AtomicWaker;
 use peer_ring::{Casts, Failure, Handle, Key};
 use peer_ring_core::actor::{Instant, Now, Outbox};
 use peer_ring_core::hlc::Stamp;
-use peer_ring_kv::history::{Answer, Cursor, Query, Update};
-use peer_ring_kv::long_key::PLAIN_BYTES_MAX;
-use peer_ring_kv::{Action, Command, Kv, Quorum, Reply};
+use peer_ring_kv_core::history::{Answer, Cursor, Query, Update};
+use peer_ring_kv_core::long_key::PLAIN_BYTES_MAX;
+use peer_ring_kv_core::{Action, Command, Kv, Quorum, Reply};
 use tokio::sync::{Notify, oneshot};
 use tokio::time::{sleep, timeout};
 

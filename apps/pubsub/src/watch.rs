@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use peer_ring_core::failure::Failure;
 use peer_ring_core::hlc::Stamp;
-use peer_ring_kv::Namespace;
-use peer_ring_kv::history::{Cursor, Keys, Update};
+use peer_ring_kv_core::Namespace;
+use peer_ring_kv_core::history::{Cursor, Keys, Update};
 use thiserror::Error;
 
 /// A request for the updates of a key, or of all keys with a prefix.

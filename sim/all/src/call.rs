@@ -14,7 +14,7 @@
 
 use std::fmt;
 
-use peer_ring_kv::resp::lone::HAS_SCRIPTS;
+use peer_ring_kv_core::resp::lone::HAS_SCRIPTS;
 use peer_ring_sim_core::Stream;
 use peer_ring_sim_core::subject::{Caller, Subject};
 use peer_ring_sim_limiter::{self as limiter, Limits};

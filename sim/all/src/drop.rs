@@ -8,8 +8,8 @@ use peer_ring_core::failure::Failure;
 use peer_ring_core::id::Epoch;
 use peer_ring_core::reconfiguration::policy::{Define, Order};
 use peer_ring_core::ring::Ring;
-use peer_ring_kv::Kv;
-use peer_ring_kv::namespace::{Definition, purge};
+use peer_ring_kv_core::Kv;
+use peer_ring_kv_core::namespace::{Definition, purge};
 use peer_ring_sim_core::subject::dialogue::{Dialogue, Turn};
 use peer_ring_sim_core::subject::{Asking, ask};
 
@@ -97,7 +97,7 @@ impl Dialogue<Reply> for DropCall {
         ring.definitions().into_iter().for_each(|all| self.store.define(all));
         if let (Some(answer), Some((_, done))) = (answer, &mut self.purge) {
             match answer.as_ref().map(|it| Kv::decode_reply(it)) {
-                Ok(Ok(peer_ring_kv::Reply::Count(count))) => *done += usize::from(count == 0),
+                Ok(Ok(peer_ring_kv_core::Reply::Count(count))) => *done += usize::from(count == 0),
                 Ok(_) => {
                     self.purge = None;
                     return self.pause(None);

@@ -8,10 +8,10 @@ use peer_ring_core::failure::Failure;
 use peer_ring_core::hlc::Stamp;
 use peer_ring_core::key::Key;
 use peer_ring_core::ring::Ring;
-use peer_ring_kv::change::{Change, Edit};
-use peer_ring_kv::history::{self, Keys, Poll, Query};
-use peer_ring_kv::resp::lone::{LoneRequest, NodeState};
-use peer_ring_kv::{Action, Command, Kv, Namespace, Rejection};
+use peer_ring_kv_core::change::{Change, Edit};
+use peer_ring_kv_core::history::{self, Keys, Poll, Query};
+use peer_ring_kv_core::resp::lone::{LoneRequest, NodeState};
+use peer_ring_kv_core::{Action, Command, Kv, Namespace, Rejection};
 use peer_ring_sim_core::subject::dialogue::{Dialogue, Turn};
 use peer_ring_sim_core::subject::{Asking, ask};
 
@@ -131,7 +131,7 @@ impl Dialogue<Reply> for StoreCall {
             Some((answer, (tag, command))) => {
                 let answer =
                     answer.clone().map(|it| Kv::decode_reply(&it).expect("it is the store's"));
-                if answer == Ok(peer_ring_kv::Reply::Rejected(Rejection::NoNamespace)) {
+                if answer == Ok(peer_ring_kv_core::Reply::Rejected(Rejection::NoNamespace)) {
                     let is_in_doubt = self.may_have_written;
                     return if is_in_doubt { Turn::InDoubt } else { Turn::Done(Reply::Refused) };
                 }
@@ -163,13 +163,13 @@ fn state(asking: &Asking<'_, Reply>) -> NodeState {
     )
 }
 
-fn of_http(reply: peer_ring_kv::Reply) -> Told {
+fn of_http(reply: peer_ring_kv_core::Reply) -> Told {
     let text = |value: &[u8]| Told::word(String::from_utf8_lossy(value));
     match reply {
-        peer_ring_kv::Reply::Changed(it) if it.unmet.is_none() => {
+        peer_ring_kv_core::Reply::Changed(it) if it.unmet.is_none() => {
             it.found.map_or(Told::Nil, |found| text(&found.value))
         }
-        peer_ring_kv::Reply::History(answer) => match *answer {
+        peer_ring_kv_core::Reply::History(answer) => match *answer {
             history::Answer::Page(page) => {
                 let value = |(_, update): &(_, history::Update)| match &update.value {
                     history::Value::Bytes(value) => text(value),

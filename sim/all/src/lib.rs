@@ -25,7 +25,7 @@ use std::time::Duration;
 use peer_ring_core::app::{App, Apps};
 use peer_ring_core::coordinator::Ask;
 use peer_ring_core::id::AppId;
-use peer_ring_kv::Kv;
+use peer_ring_kv_core::Kv;
 use peer_ring_limiter::Budgets;
 use peer_ring_proto::hello::Protocols;
 use peer_ring_sim_core::check::Violation;

@@ -3,8 +3,8 @@
 use std::fmt;
 use std::num::NonZeroU8;
 
-use peer_ring_kv::namespace::{Definition, Patch};
-use peer_ring_kv::{Consistency, Kv, Namespace, Namespaces};
+use peer_ring_kv_core::namespace::{Definition, Patch};
+use peer_ring_kv_core::{Consistency, Kv, Namespace, Namespaces};
 use peer_ring_sim_core::Stream;
 use peer_ring_sim_core::subject::{Sizes, Subject};
 use peer_ring_sim_limiter::{self as limiter, Limits};

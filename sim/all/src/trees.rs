@@ -6,8 +6,8 @@ use std::ops::{Bound, ControlFlow};
 use peer_ring_core::app::App;
 use peer_ring_core::id::{AppId, PartitionId};
 use peer_ring_core::record::Freshness;
-use peer_ring_kv::Kv;
-use peer_ring_kv::collection::damaged_keys;
+use peer_ring_kv_core::Kv;
+use peer_ring_kv_core::collection::damaged_keys;
 use peer_ring_sim_core::check::Violation;
 use peer_ring_sim_core::world::World;
 

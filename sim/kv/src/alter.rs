@@ -5,7 +5,7 @@ use std::num::NonZeroU8;
 use peer_ring_core::id::PartitionId;
 use peer_ring_core::reconfiguration::policy::Define;
 use peer_ring_core::ring::Ring;
-use peer_ring_kv::namespace::{Consistency, DEFAULT, Definition, Patch};
+use peer_ring_kv_core::namespace::{Consistency, DEFAULT, Definition, Patch};
 use peer_ring_sim_core::faults::Alteration;
 
 use crate::{Promise, Settings};

@@ -11,7 +11,7 @@ use peer_ring_core::actor::Wall;
 use peer_ring_core::failure::Failure;
 use peer_ring_core::key::Key;
 use peer_ring_core::record::Version;
-use peer_ring_kv::causal::Served;
+use peer_ring_kv_core::causal::Served;
 use peer_ring_sim_core::story::{self, Names};
 use peer_ring_sim_core::subject::EntryOf;
 use peer_ring_sim_core::subject::journal::{self, Entry};
@@ -261,7 +261,7 @@ impl Operation {
 /// other keys too, or only changes an expiry.
 #[must_use]
 pub fn of_one_key(entry: &EntryOf<Store>) -> Option<Operation> {
-    use peer_ring_kv::Reply::{Changed, Value};
+    use peer_ring_kv_core::Reply::{Changed, Value};
     let is_unmet = |reply: &Reply| matches!(reply, Reply::Store { reply: Changed(it), .. } if it.unmet.is_some());
     let is_read = |reply: &Reply| matches!(reply, Reply::Store { reply: Value(_), .. });
     let call = match entry.call {
@@ -291,7 +291,7 @@ pub fn of_one_key(entry: &EntryOf<Store>) -> Option<Operation> {
 
 /// An entry's operation on one key.
 fn operation(entry: &EntryOf<Store>, key: u32, call: Call) -> Option<Operation> {
-    use peer_ring_kv::Reply as Said;
+    use peer_ring_kv_core::Reply as Said;
     let outcome = match &entry.outcome {
         journal::Outcome::Unknown => Outcome::Unknown,
         journal::Outcome::Failed { returned, failure } => {
@@ -359,7 +359,7 @@ fn unknown(entry: &EntryOf<Store>, key: u32, call: Call) -> Operation {
 /// Whether a listing of a whole partition lacks a key.
 fn misses(entry: &EntryOf<Store>, key: u32) -> bool {
     match entry.reply() {
-        Some(Reply::Store { reply: peer_ring_kv::Reply::Keys(page), .. }) => {
+        Some(Reply::Store { reply: peer_ring_kv_core::Reply::Keys(page), .. }) => {
             page.next.is_none() && !page.keys.contains(&key_name(key))
         }
         Some(_) | None => false,

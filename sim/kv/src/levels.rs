@@ -6,8 +6,8 @@
 use std::fmt;
 
 use peer_ring_core::app::Context;
-use peer_ring_kv::causal::{self, Reach, Token};
-use peer_ring_kv::{Action, siblings};
+use peer_ring_kv_core::causal::{self, Reach, Token};
+use peer_ring_kv_core::{Action, siblings};
 use peer_ring_sim_core::world::random::{Chance, Stream};
 
 use crate::{Call, Promise, Reply, key_name, number, value};

@@ -34,9 +34,11 @@ use peer_ring_core::app::{App, Apps, decode};
 use peer_ring_core::coordinator::Ask;
 use peer_ring_core::key::Key;
 use peer_ring_core::quorum::Need;
-use peer_ring_kv::change::{Change, Condition, Edit};
-use peer_ring_kv::namespace::Consistency;
-use peer_ring_kv::{Action, Command, Expiry, Found, Kv, Namespace, Namespaces, Quorum, Rejection};
+use peer_ring_kv_core::change::{Change, Condition, Edit};
+use peer_ring_kv_core::namespace::Consistency;
+use peer_ring_kv_core::{
+    Action, Command, Expiry, Found, Kv, Namespace, Namespaces, Quorum, Rejection,
+};
 use peer_ring_sim_core::check::Violation;
 use peer_ring_sim_core::faults::{Alteration, Kind};
 use peer_ring_sim_core::plan::Planned;
@@ -426,7 +428,7 @@ fn store(settings: &Settings) -> Kv {
         _ => None,
     };
     let chosen = consistency.map(|it| (Namespace::default(), it));
-    let settings = peer_ring_kv::namespace::Settings {
+    let settings = peer_ring_kv_core::namespace::Settings {
         n: count(settings.n),
         r: Some(count(settings.r)),
         w: Some(count(settings.w)),

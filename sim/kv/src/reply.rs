@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use peer_ring_kv::{Found, causal, siblings};
+use peer_ring_kv_core::{Found, causal, siblings};
 
 use crate::number;
 
@@ -14,7 +14,7 @@ pub enum Reply {
         /// The key.
         key: u32,
         /// The reply.
-        reply: peer_ring_kv::Reply,
+        reply: peer_ring_kv_core::Reply,
     },
     /// Counters with their counts.
     Counts(Vec<(u32, u64)>),
@@ -25,10 +25,14 @@ impl Reply {
     #[must_use]
     pub fn value_of(&self, wanted: u32) -> Option<&Found> {
         match self {
-            Self::Store { key, reply: peer_ring_kv::Reply::Value(found) } if *key == wanted => {
+            Self::Store { key, reply: peer_ring_kv_core::Reply::Value(found) }
+                if *key == wanted =>
+            {
                 found.as_ref()
             }
-            Self::Store { key, reply: peer_ring_kv::Reply::Changed(changed) } if *key == wanted => {
+            Self::Store { key, reply: peer_ring_kv_core::Reply::Changed(changed) }
+                if *key == wanted =>
+            {
                 changed.found.as_ref()
             }
             Self::Store { .. } | Self::Counts(_) => None,
@@ -39,7 +43,7 @@ impl Reply {
     #[must_use]
     pub fn causal(&self) -> Option<&causal::Answer> {
         match self {
-            Self::Store { reply: peer_ring_kv::Reply::Causal(answer), .. } => Some(answer),
+            Self::Store { reply: peer_ring_kv_core::Reply::Causal(answer), .. } => Some(answer),
             Self::Store { .. } | Self::Counts(_) => None,
         }
     }
@@ -48,7 +52,9 @@ impl Reply {
     #[must_use]
     pub fn siblings(&self, wanted: u32) -> Option<&siblings::Answer> {
         match self {
-            Self::Store { key, reply: peer_ring_kv::Reply::Siblings(it) } if *key == wanted => {
+            Self::Store { key, reply: peer_ring_kv_core::Reply::Siblings(it) }
+                if *key == wanted =>
+            {
                 Some(it)
             }
             Self::Store { .. } | Self::Counts(_) => None,
@@ -57,8 +63,8 @@ impl Reply {
 }
 
 /// A reply of a namespace that is causal or has siblings, in words. `say` describes a value.
-pub(crate) fn of_level(reply: &peer_ring_kv::Reply, say: impl Fn(&[u8]) -> String) -> String {
-    use peer_ring_kv::Reply as Said;
+pub(crate) fn of_level(reply: &peer_ring_kv_core::Reply, say: impl Fn(&[u8]) -> String) -> String {
+    use peer_ring_kv_core::Reply as Said;
     let found = |values: &[Found]| match values {
         [] => "ok, no value".to_owned(),
         _ => format!(
@@ -80,7 +86,7 @@ pub(crate) fn of_level(reply: &peer_ring_kv::Reply, say: impl Fn(&[u8]) -> Strin
 
 impl fmt::Display for Reply {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        use peer_ring_kv::Reply as Said;
+        use peer_ring_kv_core::Reply as Said;
         match self {
             Self::Store { reply: Said::Value(Some(found)), .. } => {
                 write!(f, "found {}", number(&found.value))

@@ -3,10 +3,10 @@
 use bytes::Bytes;
 use peer_ring_core::app::{App, decode, key_of_sibling};
 use peer_ring_core::id::AppId;
-use peer_ring_kv::causal::Step;
-use peer_ring_kv::change::Edit;
-use peer_ring_kv::siblings::Step as SiblingsStep;
-use peer_ring_kv::{Action, Command, Kv, Namespace, Reply, split_record_key};
+use peer_ring_kv_core::causal::Step;
+use peer_ring_kv_core::change::Edit;
+use peer_ring_kv_core::siblings::Step as SiblingsStep;
+use peer_ring_kv_core::{Action, Command, Kv, Namespace, Reply, split_record_key};
 use peer_ring_sim_core::story::Claims;
 use peer_ring_sim_core::story::words::{Words, plain, quoted};
 

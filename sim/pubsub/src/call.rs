@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use peer_ring_core::actor::Wall;
 use peer_ring_core::key::Key;
-use peer_ring_kv::{Action, Expiry};
+use peer_ring_kv_core::{Action, Expiry};
 use peer_ring_sim_core::Stream;
 
 pub(crate) const TOPICS: [&str; 3] = ["a", "ab", "c"];

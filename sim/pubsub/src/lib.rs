@@ -17,9 +17,9 @@ use peer_ring_core::app::{App, Apps};
 use peer_ring_core::coordinator::Ask;
 use peer_ring_core::id::AppId;
 use peer_ring_core::ring::{self, Ring};
-use peer_ring_kv::history::History;
-use peer_ring_kv::namespace::Definition;
-use peer_ring_kv::{Action, Command, Kv, Namespace, Namespaces};
+use peer_ring_kv_core::history::History;
+use peer_ring_kv_core::namespace::Definition;
+use peer_ring_kv_core::{Action, Command, Kv, Namespace, Namespaces};
 use peer_ring_sim_core::Stream;
 use peer_ring_sim_core::check::Violation;
 use peer_ring_sim_core::faults::Alteration;
@@ -94,7 +94,7 @@ pub enum Reply {
     /// From a hub.
     Local(String),
     /// From the store.
-    Store(peer_ring_kv::Reply),
+    Store(peer_ring_kv_core::Reply),
 }
 
 impl Settings {
@@ -235,7 +235,9 @@ impl Subject for Hubs {
         _: &World,
         entry: &EntryOf<Self>,
     ) -> Result<(), Violation> {
-        if let Some(Reply::Store(peer_ring_kv::Reply::Done { version, existed })) = entry.reply() {
+        if let Some(Reply::Store(peer_ring_kv_core::Reply::Done { version, existed })) =
+            entry.reply()
+        {
             match &entry.call {
                 Call::Delete(_) if !existed => {}
                 Call::Set(key, _) | Call::Delete(key) => {
@@ -309,12 +311,12 @@ impl Words for Hubs {
     }
 }
 
-fn in_words(reply: &peer_ring_kv::Reply) -> String {
-    use peer_ring_kv::Reply::{Done, History};
+fn in_words(reply: &peer_ring_kv_core::Reply) -> String {
+    use peer_ring_kv_core::Reply::{Done, History};
     match reply {
         Done { version, .. } => format!("done at {:x}", version.stamp.0),
         History(answer) => match &**answer {
-            peer_ring_kv::history::Answer::Page(page) => {
+            peer_ring_kv_core::history::Answer::Page(page) => {
                 format!("{} updates up to {}", page.updates.len(), page.upto)
             }
             other => format!("{other:?}"),

@@ -7,7 +7,7 @@ use peer_ring_core::actor::Outbox;
 use peer_ring_core::app::App;
 use peer_ring_core::id::Epoch;
 use peer_ring_core::key::Partitions;
-use peer_ring_kv::Kv;
+use peer_ring_kv_core::Kv;
 use peer_ring_pubsub::hub::{In, Neighbours, Out, SubscriberId, Ticket};
 use peer_ring_pubsub::{Filter, Hub, Space};
 use peer_ring_sim_core::check::Violation;

@@ -4,7 +4,9 @@ use std::fmt;
 
 use bytes::Bytes;
 use peer_ring_core::hlc::Stamp;
-use peer_ring_kv::queue::{Answer, Delivery, Message, MessageId, Origin, Receipt, Task, Verdict};
+use peer_ring_kv_core::queue::{
+    Answer, Delivery, Message, MessageId, Origin, Receipt, Task, Verdict,
+};
 use peer_ring_sim_core::Stream;
 
 use crate::Settings;
@@ -190,7 +192,7 @@ pub(crate) fn in_words(answer: &Answer) -> String {
         |MessageId { stamp: Stamp(stamp), .. }: MessageId| format!("{:x}", stamp & 0xffff_ffff);
     match answer {
         Answer::Published(all) => {
-            let one = |it: &peer_ring_kv::queue::Published| {
+            let one = |it: &peer_ring_kv_core::queue::Published| {
                 format!("{}{}", id(it.id), if it.is_duplicate { " again" } else { "" })
             };
             all.iter().map(one).collect::<Vec<_>>().join(", ")

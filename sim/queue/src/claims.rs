@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use peer_ring_core::actor::Wall;
-use peer_ring_kv::queue::{Answer, Delivery, MessageId, Published, Refusal, State, Verdict};
+use peer_ring_kv_core::queue::{Answer, Delivery, MessageId, Published, Refusal, State, Verdict};
 use peer_ring_sim_core::check::Violation;
 use peer_ring_sim_core::story::Claims;
 use peer_ring_sim_core::subject::{EntryOf, JournalOf};

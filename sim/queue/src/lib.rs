@@ -14,9 +14,9 @@ use peer_ring_core::app::{App, Apps};
 use peer_ring_core::coordinator::Ask;
 use peer_ring_core::id::AppId;
 use peer_ring_core::ring::Ring;
-use peer_ring_kv::namespace::Definition;
-use peer_ring_kv::queue::{self, Answer, Refusal, Step, shard_key};
-use peer_ring_kv::{Action, Command, Consistency, Kv, Namespace, Namespaces, collection};
+use peer_ring_kv_core::namespace::Definition;
+use peer_ring_kv_core::queue::{self, Answer, Refusal, Step, shard_key};
+use peer_ring_kv_core::{Action, Command, Consistency, Kv, Namespace, Namespaces, collection};
 use peer_ring_sim_core::Stream;
 use peer_ring_sim_core::check::Violation;
 use peer_ring_sim_core::faults::Alteration;
@@ -300,7 +300,7 @@ impl Words for Queues {
 }
 
 fn read(bytes: &[u8]) -> Option<Reply> {
-    let peer_ring_kv::Reply::Collection(answer) = Kv::decode_reply(bytes).ok()? else {
+    let peer_ring_kv_core::Reply::Collection(answer) = Kv::decode_reply(bytes).ok()? else {
         return None;
     };
     if let collection::Answer::Queue(reply) = *answer { Some(reply) } else { None }

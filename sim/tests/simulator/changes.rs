@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use peer_ring_kv::change::{Change, Edit};
-use peer_ring_kv::{Action, Command, Kv, Reply};
+use peer_ring_kv_core::change::{Change, Edit};
+use peer_ring_kv_core::{Action, Command, Kv, Reply};
 use peer_ring_sim::Simulation;
 
 const WAIT_MAX: Duration = Duration::from_millis(500);

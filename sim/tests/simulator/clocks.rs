@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use peer_ring_kv::change::{Change, Edit};
-use peer_ring_kv::{Action, Command, Expiry, Kv, Reply};
+use peer_ring_kv_core::change::{Change, Edit};
+use peer_ring_kv_core::{Action, Command, Expiry, Kv, Reply};
 use peer_ring_sim::Simulation;
 use peer_ring_sim::world::NodeIndex;
 

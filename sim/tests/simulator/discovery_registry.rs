@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use peer_ring_kv::Kv;
+use peer_ring_kv_core::Kv;
 use peer_ring_sim::faults::{DiscoveryOutage, Fault, PartialDiscovery, StaleDiscovery};
 use peer_ring_sim::world::NodeIndex;
 use peer_ring_sim::world::source::Source;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use peer_ring_core::app::Apps;
 use peer_ring_core::id::NodeName;
 use peer_ring_core::view::PeerState;
-use peer_ring_kv::Kv;
+use peer_ring_kv_core::Kv;
 use peer_ring_sim::faults::corrupt::How;
 use peer_ring_sim::faults::{Corrupt, Cut, Drop, Duplicate, Fault, Partition, Scope};
 use peer_ring_sim::world::cluster::Cluster;

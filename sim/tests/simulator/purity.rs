@@ -35,7 +35,13 @@ fn dependencies(package: &str) -> BTreeSet<String> {
 
 #[test]
 fn the_pure_crates_and_the_simulator_depend_on_no_runtime() {
-    let pure = ["peer-ring-core", "peer-ring-proto", "peer-ring-discovery-core", "peer-ring-sim"];
+    let pure = [
+        "peer-ring-core",
+        "peer-ring-proto",
+        "peer-ring-discovery-core",
+        "peer-ring-kv-core",
+        "peer-ring-sim",
+    ];
     for package in pure {
         let dependencies = dependencies(package);
         assert!(dependencies.contains(package), "{dependencies:?}");

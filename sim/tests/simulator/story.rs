@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use peer_ring_kv::{Action, Command, Consistency, Kv, Namespace, Namespaces};
+use peer_ring_kv_core::{Action, Command, Consistency, Kv, Namespace, Namespaces};
 use peer_ring_sim::plan::Plan;
 use peer_ring_sim::store::{Profile, Store};
 use peer_ring_sim::story::diagram::{Options, svg, text};

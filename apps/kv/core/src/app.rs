@@ -29,13 +29,15 @@ use crate::rejection::Rejection;
 use crate::{long_key, page, siblings};
 
 /// The maximum number of keys that one [`Action::Clear`] deletes.
-pub(crate) const CLEAR_KEYS_MAX: usize = 1_000;
+#[doc(hidden)]
+pub const CLEAR_KEYS_MAX: usize = 1_000;
 
 /// And the bytes of keys at which it stops, if it logs them.
 const CLEAR_LOGGED_BYTES_MAX: usize = 1 << 20;
 
 /// The fewest keys that a clear has deleted when it stops there.
-pub(crate) const CLEAR_LOGGED_KEYS_MIN: usize = CLEAR_LOGGED_BYTES_MAX / long_key::KEPT_BYTES_MAX;
+#[doc(hidden)]
+pub const CLEAR_LOGGED_KEYS_MIN: usize = CLEAR_LOGGED_BYTES_MAX / long_key::KEPT_BYTES_MAX;
 
 /// A record key; most keys are short, and so need no allocation.
 pub(crate) type RecordKey = SmallVec<[u8; 64]>;
@@ -441,7 +443,8 @@ fn count(records: &Records<'_>, namespace: &Namespace) -> u64 {
 
 /// The record key for a client's key: the length-prefixed namespace name, then the key. The default
 /// namespace has an empty name, so it costs one byte.
-pub(crate) fn record_key(namespace: &Namespace, key: &[u8]) -> RecordKey {
+#[doc(hidden)]
+pub fn record_key(namespace: &Namespace, key: &[u8]) -> RecordKey {
     let name = namespace.stored_name();
     let mut whole = RecordKey::with_capacity(1 + name.len() + key.len());
     whole.push(u8::try_from(name.len()).expect("names are at most 253 bytes"));

@@ -93,7 +93,8 @@ pub struct Served {
 
 impl Step {
     /// The size of the value that it writes.
-    pub(crate) fn value_bytes(&self) -> usize {
+    #[doc(hidden)]
+    pub fn value_bytes(&self) -> usize {
         if let Self::Put(value, _) = self { value.len() } else { 0 }
     }
 }

@@ -188,7 +188,8 @@ impl Change {
     }
 
     /// The bytes of the values in it.
-    pub(crate) fn value_bytes(&self) -> usize {
+    #[doc(hidden)]
+    pub fn value_bytes(&self) -> usize {
         match &self.edit {
             Edit::Put { value, .. } | Edit::Append { suffix: value, .. } => value.len(),
             Edit::Read | Edit::Delete | Edit::Increment { .. } | Edit::Expire(_) => 0,

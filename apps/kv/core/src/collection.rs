@@ -28,7 +28,8 @@ mod call;
 mod check;
 mod detached;
 mod dump;
-pub(crate) mod entries;
+#[doc(hidden)]
+pub mod entries;
 mod inspection;
 mod kept_open;
 mod orphans;
@@ -48,14 +49,15 @@ use thiserror::Error;
 
 pub use call::{Answer, Call};
 pub(crate) use check::Damage;
-#[cfg(feature = "server")]
-pub(crate) use check::damage_of_lone_head;
+#[doc(hidden)]
+pub use check::damage_of_lone_head;
 #[doc(hidden)]
 pub use check::damaged_keys;
 pub use dump::{Chunk, Dumped, Progress};
-#[cfg(feature = "server")]
-pub(crate) use inspection::Finding;
-pub(crate) use inspection::Inspection;
+#[doc(hidden)]
+pub use inspection::Finding;
+#[doc(hidden)]
+pub use inspection::Inspection;
 pub(crate) use kept_open::KeptOpen;
 pub(crate) use orphans::clear_pages;
 pub use orphans::{Orphan, Orphans};
@@ -279,13 +281,14 @@ impl Head {
 }
 
 /// The bytes of the entries of the collection whose head is `value`.
-pub(crate) fn bytes_of(value: &[u8]) -> u64 {
+#[doc(hidden)]
+pub fn bytes_of(value: &[u8]) -> u64 {
     Head::read(value).map_or(0, |(_, root)| Page::from(root.to_vec()).weight().bytes)
 }
 
 /// The position of the collection whose head is `value`, if it has pages.
-#[cfg(feature = "server")]
-pub(crate) fn position_of_pages(value: &[u8]) -> Option<Key> {
+#[doc(hidden)]
+pub fn position_of_pages(value: &[u8]) -> Option<Key> {
     Head::read(value).ok()?.0.pages.map(|(id, _)| position_of(&id))
 }
 

@@ -41,7 +41,8 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 pub use event::Event;
 pub(crate) use log::Log;
 pub use poll::{Answer, Page, Poll, Query};
-pub(crate) use timers::TimerPass;
+#[doc(hidden)]
+pub use timers::TimerPass;
 
 use crate::app::{Expiry, RecordKey};
 use crate::namespace::Namespace;

@@ -36,7 +36,8 @@ pub enum TooLarge {
 }
 
 /// A namespace's keys in one partition, lent to one change.
-pub(crate) struct Keyspace<'a, 'r> {
+#[doc(hidden)]
+pub struct Keyspace<'a, 'r> {
     pub records: &'a mut Records<'r>,
     pub namespace: &'a Namespace,
     pub sizes: Sizes,
@@ -51,7 +52,7 @@ pub(crate) struct Keyspace<'a, 'r> {
 }
 
 impl<'a, 'r> Keyspace<'a, 'r> {
-    pub fn new(
+    pub(crate) fn new(
         records: &'a mut Records<'r>,
         namespace: &'a Namespace,
         sizes: Sizes,

@@ -1,7 +1,7 @@
 //! Lists the keys of a namespace in bounded batches that may span partitions.
 //!
 //! A listing decides which page of which partition to fetch next. The caller fetches that page and
-//! passes it in. The callers are [`KvClient::keys`](crate::client::KvClient::keys) and `SCAN`.
+//! passes it in. The callers are `KvClient::keys` and `SCAN`.
 //!
 //! A page may end at any slot, but a listing must end where a cursor can be [shown](Cursor::shown):
 //! between two groups of slots. A group that does not fit is left to the next listing. A group with

@@ -30,13 +30,15 @@ pub fn extra_bytes(key_bytes: usize) -> usize {
 }
 
 /// Whether a stored key is the shortened form of a long key.
-pub(crate) fn stands_for_longer(kept: &[u8]) -> bool {
+#[doc(hidden)]
+pub fn stands_for_longer(kept: &[u8]) -> bool {
     kept.len() == KEPT_BYTES_MAX
 }
 
 /// Whether the action's key is too long to store unchanged.
 #[inline]
-pub(crate) fn is_long(action: &Action) -> bool {
+#[doc(hidden)]
+pub fn is_long(action: &Action) -> bool {
     match action {
         Action::Get { key }
         | Action::Put { key, .. }
@@ -58,7 +60,8 @@ pub(crate) fn is_long(action: &Action) -> bool {
 
 /// Converts a client's action on a long key to the stored form.
 #[must_use]
-pub(crate) fn kept(action: Action) -> Action {
+#[doc(hidden)]
+pub fn kept(action: Action) -> Action {
     match action {
         Action::Get { key } => Action::Get { key: kept_key(&key) },
         Action::Delete { key } => Action::Delete { key: kept_key(&key) },
@@ -86,7 +89,8 @@ pub(crate) fn kept(action: Action) -> Action {
 ///
 /// # Errors
 /// [`Failure::BadCommand`] if the record is not a long-key record.
-pub(crate) fn opened(reply: Reply) -> Result<Reply, Failure> {
+#[doc(hidden)]
+pub fn opened(reply: Reply) -> Result<Reply, Failure> {
     match reply {
         Reply::Value(Some(found)) => {
             let (_, value) = split(found.value).ok_or(Failure::BadCommand)?;
@@ -110,18 +114,21 @@ pub(crate) fn opened(reply: Reply) -> Result<Reply, Failure> {
 
 /// Rebuilds the client's key from the stored key `kept` and its value; `None` if they are not a
 /// long-key record.
-pub(crate) fn name(kept: &[u8], value: Bytes) -> Option<Bytes> {
+#[doc(hidden)]
+pub fn name(kept: &[u8], value: Bytes) -> Option<Bytes> {
     let (rest, _) = split(value)?;
     Some([kept.get(..PLAIN_BYTES_MAX)?, &rest].concat().into())
 }
 
 /// The stored form of any key.
-pub(crate) fn stored_key(key: &[u8]) -> Cow<'_, [u8]> {
+#[doc(hidden)]
+pub fn stored_key(key: &[u8]) -> Cow<'_, [u8]> {
     if key.len() > PLAIN_BYTES_MAX { kept_key(key).to_vec().into() } else { key.into() }
 }
 
 /// The stored form of the value of any key.
-pub(crate) fn stored_value(key: &[u8], value: Bytes) -> Bytes {
+#[doc(hidden)]
+pub fn stored_value(key: &[u8], value: Bytes) -> Bytes {
     if key.len() > PLAIN_BYTES_MAX { kept_value(key, &value) } else { value }
 }
 
@@ -140,12 +147,14 @@ pub(crate) fn plain_part<'v>(kept: &[u8], value: &'v [u8]) -> &'v [u8] {
 }
 
 /// The position of any key on the ring.
-pub(crate) fn position(key: &[u8]) -> Key {
+#[doc(hidden)]
+pub fn position(key: &[u8]) -> Key {
     Key::new(&stored_key(key))
 }
 
 /// The stored form of a long key.
-pub(crate) fn kept_key(key: &[u8]) -> Bytes {
+#[doc(hidden)]
+pub fn kept_key(key: &[u8]) -> Bytes {
     let (beginning, rest) = key.split_at(PLAIN_BYTES_MAX);
     [beginning, &xxh3_128(rest).to_be_bytes()].concat().into()
 }

@@ -40,7 +40,8 @@ use crate::collection::CollectionError;
 /// The group that a queue has unless others are named.
 pub const DEFAULT_GROUP: &str = "default";
 /// The key of the hash that lists a namespace's queues.
-pub(crate) const DIRECTORY: &str = "peer-ring:queues";
+#[doc(hidden)]
+pub const DIRECTORY: &str = "peer-ring:queues";
 /// The most shards of a queue, and the most groups.
 pub const SHARDS_MAX: u16 = 64;
 /// See [`SHARDS_MAX`].
@@ -368,7 +369,8 @@ impl Message {
     }
 
     /// Checks the sizes of the messages of one call.
-    pub(crate) fn check_all(all: &[Self]) -> Result<(), Refusal> {
+    #[doc(hidden)]
+    pub fn check_all(all: &[Self]) -> Result<(), Refusal> {
         let name_bytes =
             |it: &Self| it.key.len().max(it.origin.as_ref().map_or(0, |it| it.publisher.len()));
         ensure(
@@ -476,7 +478,8 @@ pub fn shard_key(queue: &str, shard: u16) -> Bytes {
 }
 
 /// Checks the name of a queue or a group.
-pub(crate) fn check_queue_name(of: &str, name: &str) -> Result<(), Refusal> {
+#[doc(hidden)]
+pub fn check_queue_name(of: &str, name: &str) -> Result<(), Refusal> {
     let is_valid =
         check_name(name).is_ok() && name.len() <= NAME_BYTES_MAX && !name.starts_with('.');
     ensure(
@@ -487,6 +490,7 @@ pub(crate) fn check_queue_name(of: &str, name: &str) -> Result<(), Refusal> {
     )
 }
 
-pub(crate) fn ensure(holds: bool, rule: impl fmt::Display) -> Result<(), Refusal> {
+#[doc(hidden)]
+pub fn ensure(holds: bool, rule: impl fmt::Display) -> Result<(), Refusal> {
     if holds { Ok(()) } else { Err(Refusal::Invalid(rule.to_string())) }
 }

@@ -9,9 +9,9 @@ use std::time::Duration;
 use peer_ring::{Handle, Key};
 
 use crate::app::{Action, Command, Kv, Quorum, Reply};
+use crate::change::Sizes;
 use crate::collection::entries::decode;
 use crate::history::TimerPass;
-use crate::keyspace::Sizes;
 use crate::namespace::Namespace;
 use crate::redis::{Op, Program, Value};
 

@@ -34,8 +34,8 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::{KvClient, TIMEOUT_MAX};
 use crate::app::{Action, Reply};
+use crate::change::Sizes;
 use crate::collection::{self, Call};
-use crate::keyspace::Sizes;
 use crate::namespace::Namespace;
 use crate::queue::{
     Answer, BATCH_MAX, BODY_BYTES_MAX, DEFAULT_GROUP, DIRECTORY, Delivery, Message, Published,

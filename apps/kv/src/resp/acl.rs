@@ -8,8 +8,7 @@ use peer_ring_fronts::redis::help::{Usage, write_help};
 use peer_ring_fronts::resp::arguments::quoted;
 use peer_ring_fronts::resp::refusal::Refusal;
 use peer_ring_fronts::{Request, Writer};
-
-use super::refusal::RequestRefusal;
+use peer_ring_kv_core::resp::refusal::RequestRefusal;
 
 const HELP: [Usage; 5] = [
     ("CAT [category]", "The categories of commands, or the commands in one."),

@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use peer_ring::{Failure, Handle};
+use peer_ring_kv_core::resp::parse::ParseContext;
 
-use super::parse::ParseContext;
 use crate::app::{Action, Command, Kv, Quorum, Reply};
 use crate::namespace::Namespace;
 use crate::redis::collections::blocking::{Read, one_by_one, takes_attempts, timeout};

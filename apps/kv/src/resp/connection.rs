@@ -12,14 +12,14 @@ use peer_ring_fronts::redis::front::RedisFront;
 use peer_ring_fronts::redis::session;
 use peer_ring_fronts::redis::state::{SessionPushes, SessionState};
 use peer_ring_fronts::{Request, Value, Writer};
+use peer_ring_kv_core::resp::reply_format::StoreResult;
+use peer_ring_kv_core::resp::tag::{PARTS_MAX, Tag};
 
 use super::attempts::Attempts;
 use super::front::StoreFront;
 use super::info::{InfoData, info};
 use super::port::SessionPort;
-use super::reply_format::StoreResult;
 use super::session::{NextAction, Session, Work};
-use super::tag::{PARTS_MAX, Tag};
 use crate::app::Kv;
 use crate::client::KvClient;
 use crate::waiters::{Waiters, may_pass};

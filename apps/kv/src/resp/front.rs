@@ -2,10 +2,10 @@
 
 use peer_ring_fronts::FrontConfig;
 use peer_ring_fronts::redis::front::AppCommands;
+use peer_ring_kv_core::resp::scripts::Scripts;
+use peer_ring_kv_core::resp::terms::NamespaceTerms;
 
 use super::pace::Pace;
-use super::scripts::Scripts;
-use super::terms::NamespaceTerms;
 use crate::namespace::{Namespace, Namespaces};
 use crate::redis::command::ALL;
 

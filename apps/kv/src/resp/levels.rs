@@ -7,8 +7,8 @@ use bytes::Bytes;
 use peer_ring_fronts::Request;
 use peer_ring_fronts::resp::arguments::{Arguments, quoted};
 use peer_ring_fronts::resp::refusal::Refusal;
+use peer_ring_kv_core::resp::refusal::RequestRefusal;
 
-use super::refusal::RequestRefusal;
 use crate::app::Found;
 use crate::causal::Token;
 use crate::client::{KvClient, Session};

@@ -1,13 +1,15 @@
 //! A running node, as a session sees it.
 
+use std::hash::{BuildHasher, RandomState};
+
 use peer_ring::{Client, Handle};
 use peer_ring_core::actor::Wall;
 use peer_ring_core::id::Epoch;
 use peer_ring_core::key::Partitions;
+use peer_ring_kv_core::resp::node::SessionNode;
+use peer_ring_kv_core::resp::tag::Tag;
+use peer_ring_kv_core::resp::terms::NamespaceTerms;
 
-use super::node::SessionNode;
-use super::tag::Tag;
-use super::terms::NamespaceTerms;
 use crate::app::{Command, Kv};
 use crate::namespace::Namespace;
 
@@ -37,6 +39,10 @@ impl SessionNode for SessionPort {
 
     fn wall(&self) -> Wall {
         self.handle.wall()
+    }
+
+    fn random(&self) -> u64 {
+        RandomState::new().hash_one(())
     }
 
     fn partitions(&self) -> Option<Partitions> {

@@ -10,9 +10,9 @@ use peer_ring_fronts::redis::help::{Usage, write_help};
 use peer_ring_fronts::resp::arguments::quoted;
 use peer_ring_fronts::resp::refusal::Refusal;
 use peer_ring_fronts::{Request, Writer};
+use peer_ring_kv_core::resp::refusal::RequestRefusal;
+use peer_ring_kv_core::resp::terms::NamespaceTerms;
 
-use super::refusal::RequestRefusal;
-use super::terms::NamespaceTerms;
 use crate::glob;
 
 const HELP: [Usage; 2] =

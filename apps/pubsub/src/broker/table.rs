@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use peer_ring_core::id::Seat;
-use peer_ring_kv::glob;
+use peer_ring_kv_core::glob;
 
 use crate::hub::SubscriberId;
 use crate::message::{Filter, Space};

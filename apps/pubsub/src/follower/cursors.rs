@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use peer_ring_core::planted;
-use peer_ring_kv::history::Cursor;
+use peer_ring_kv_core::history::Cursor;
 
 /// Each entry holds from its position up to the next entry. `None` stands for no cursor yet.
 pub(super) struct Cursors(BTreeMap<u64, Option<Cursor>>);

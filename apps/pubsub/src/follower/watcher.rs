@@ -8,7 +8,7 @@ use peer_ring_core::hlc::Stamp;
 use peer_ring_core::id::PartitionId;
 use peer_ring_core::key::Key;
 use peer_ring_core::planted;
-use peer_ring_kv::history::{Cursor, Page};
+use peer_ring_kv_core::history::{Cursor, Page};
 
 use super::cursors::Cursors;
 use crate::watch::{Watch, WatchError, WatchEvent};

@@ -6,7 +6,7 @@ use std::time::Duration;
 use peer_ring_core::id::CallerId;
 use peer_ring_core::reconfiguration::policy::{Define, Housekeeping, Order};
 use peer_ring_core::storage::Durability;
-use peer_ring_kv::namespace::{Consistency, Patch};
+use peer_ring_kv_core::namespace::{Consistency, Patch};
 use peer_ring_proto::hello::Protocols;
 use peer_ring_sim_core::check::Violation;
 use peer_ring_sim_core::faults::{Cut, Fault};

@@ -67,7 +67,7 @@ pub fn check_done<C, R>(
 
 #[cfg(test)]
 mod tests {
-    use peer_ring_kv::Kv;
+    use peer_ring_kv_core::Kv;
 
     use super::*;
     use crate::Simulation;

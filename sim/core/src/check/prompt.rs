@@ -196,7 +196,7 @@ fn has_quorum(world: &World, ended: &EndedCommand<'_>) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use peer_ring_kv::Kv;
+    use peer_ring_kv_core::Kv;
 
     use super::*;
     use crate::Simulation;

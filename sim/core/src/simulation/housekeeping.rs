@@ -9,9 +9,8 @@ use peer_ring_core::handoff::transfer;
 use peer_ring_core::id::CallerId;
 use peer_ring_core::reconfiguration::policy::Housekeeping;
 use peer_ring_core::storage::Durability;
-use peer_ring_kv::change::{Change, Edit};
-use peer_ring_kv::{Action, Command, Kv, Reply};
-
+use peer_ring_kv_core::change::{Change, Edit};
+use peer_ring_kv_core::{Action, Command, Kv, Reply};
 use peer_ring_proto::hello::Protocols;
 
 use super::{Simulation, TIMEOUT};

@@ -72,7 +72,7 @@ impl World {
 
 #[cfg(test)]
 mod tests {
-    use peer_ring_kv::Kv;
+    use peer_ring_kv_core::Kv;
 
     use super::*;
     use crate::Simulation;

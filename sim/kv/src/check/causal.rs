@@ -12,8 +12,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use peer_ring_core::record::Version;
-use peer_ring_kv::Rejection;
-use peer_ring_kv::causal::Served;
+use peer_ring_kv_core::Rejection;
+use peer_ring_kv_core::causal::Served;
 use peer_ring_sim_core::check::Violation;
 use peer_ring_sim_core::subject::EntryOf;
 
@@ -174,7 +174,7 @@ fn check_rejection(
 
 #[cfg(test)]
 mod tests {
-    use peer_ring_kv::causal::{Answer, Token};
+    use peer_ring_kv_core::causal::{Answer, Token};
 
     use super::*;
     use crate::check::sample::{level_entries, level_found, level_version};
@@ -191,7 +191,7 @@ mod tests {
             (
                 *client,
                 *words,
-                peer_ring_kv::Reply::Causal(Answer { token: Token::default(), result }.into()),
+                peer_ring_kv_core::Reply::Causal(Answer { token: Token::default(), result }.into()),
             )
         };
         check(&level_entries(calls.iter().map(reply))).err().map(|violation| violation.checker)

@@ -16,14 +16,13 @@ use peer_ring_core::id::{AppId, NamespaceId, PartitionId};
 use peer_ring_core::key::Key;
 use peer_ring_core::quorum::Need;
 use peer_ring_core::record::Version;
-use peer_ring_kv::Kv;
-use peer_ring_kv::namespace::DEFAULT;
-
+use peer_ring_kv_core::Kv;
+use peer_ring_kv_core::namespace::DEFAULT;
 use peer_ring_sim_core::check::Violation;
+use peer_ring_sim_core::world::{NodeIndex, World};
 
 use crate::check::newest;
 use crate::history::Operation;
-use peer_ring_sim_core::world::{NodeIndex, World};
 
 /// The name of this checker.
 pub const NAME: &str = "durable";

@@ -35,7 +35,7 @@ fn check_keys(
     is_checked: impl Fn(u32) -> bool,
 ) -> Result<(), Violation> {
     for entry in entries {
-        let Some(Reply::Store { reply: peer_ring_kv::Reply::Done { existed, .. }, .. }) =
+        let Some(Reply::Store { reply: peer_ring_kv_core::Reply::Done { existed, .. }, .. }) =
             entry.reply()
         else {
             continue;
@@ -75,8 +75,10 @@ mod tests {
     #[test]
     fn a_delete_that_contradicts_the_write_before_it_is_reported() {
         let verdict = |first, second| {
-            let done =
-                |id, existed| peer_ring_kv::Reply::Done { version: level_version(id), existed };
+            let done = |id, existed| peer_ring_kv_core::Reply::Done {
+                version: level_version(id),
+                existed,
+            };
             let calls = [
                 (0, "put key-0", done(1, false)),
                 (0, "delete key-0", done(2, first)),
@@ -94,7 +96,11 @@ mod tests {
     fn a_plain_delete_is_reported_unless_its_own_key_may_expire() {
         let is_reported = |first| {
             let calls = (1..).zip([first, "put key-0", "delete key-0"]).map(|(id, words)| {
-                (0, words, peer_ring_kv::Reply::Done { version: level_version(id), existed: false })
+                (
+                    0,
+                    words,
+                    peer_ring_kv_core::Reply::Done { version: level_version(id), existed: false },
+                )
             });
             let entries = level_entries(calls);
             check_plain(&History::of(&entries), &entries).is_err()

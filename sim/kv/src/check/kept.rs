@@ -16,15 +16,14 @@
 use std::collections::BTreeMap;
 
 use peer_ring_core::record::Version;
-
-use crate::check::durable::Place;
 use peer_ring_sim_core::check::Violation;
 use peer_ring_sim_core::story::nodes;
-
-use crate::check::newest;
-use crate::history::Operation;
 use peer_ring_sim_core::world::time::Moment;
 use peer_ring_sim_core::world::{NodeIndex, World};
+
+use crate::check::durable::Place;
+use crate::check::newest;
+use crate::history::Operation;
 
 /// The name of this checker.
 pub const NAME: &str = "kept";
@@ -120,7 +119,7 @@ fn violation(world: &World, text: &str, wanted: Version) -> Violation {
 mod tests {
     use std::time::Duration;
 
-    use peer_ring_kv::{Action, Command, Kv, Reply};
+    use peer_ring_kv_core::{Action, Command, Kv, Reply};
     use peer_ring_sim_core::Simulation;
 
     use super::*;

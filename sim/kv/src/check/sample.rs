@@ -4,10 +4,10 @@ use peer_ring_core::actor::Wall;
 use peer_ring_core::hlc::Stamp;
 use peer_ring_core::id::{Epoch, NodeId};
 use peer_ring_core::record::Version;
-
-use crate::history::{Call, Done, History, Operation, Outcome};
 use peer_ring_sim_core::world::NodeIndex;
 use peer_ring_sim_core::world::time::{Moment, Time};
+
+use crate::history::{Call, Done, History, Operation, Outcome};
 
 /// The version with this stamp; zero means no value.
 pub fn version(stamp: u64) -> Version {
@@ -76,13 +76,17 @@ pub(crate) fn level_version(id: u32) -> Version {
 }
 
 /// The value of call `id`, in the same samples.
-pub(crate) fn level_found(id: u32) -> peer_ring_kv::Found {
-    peer_ring_kv::Found { value: crate::value(id, 8), version: level_version(id), expires: None }
+pub(crate) fn level_found(id: u32) -> peer_ring_kv_core::Found {
+    peer_ring_kv_core::Found {
+        value: crate::value(id, 8),
+        version: level_version(id),
+        expires: None,
+    }
 }
 
 /// Calls that follow each other, numbered from one: each with its client, its words and its reply.
 pub(crate) fn level_entries(
-    calls: impl Iterator<Item = (u32, &'static str, peer_ring_kv::Reply)>,
+    calls: impl Iterator<Item = (u32, &'static str, peer_ring_kv_core::Reply)>,
 ) -> Vec<peer_ring_sim_core::subject::EntryOf<crate::Store>> {
     use peer_ring_sim_core::subject::journal::{Entry, Outcome};
     let at = |event: u32| Moment { event: event.into(), ..Moment::default() };

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use peer_ring_kv::siblings::Answer;
+use peer_ring_kv_core::siblings::Answer;
 use peer_ring_sim_core::check::Violation;
 use peer_ring_sim_core::subject::EntryOf;
 
@@ -138,7 +138,7 @@ mod tests {
             (
                 *client,
                 *words,
-                peer_ring_kv::Reply::Siblings(Answer { values, ..Answer::default() }.into()),
+                peer_ring_kv_core::Reply::Siblings(Answer { values, ..Answer::default() }.into()),
             )
         };
         check(&level_entries(calls.iter().map(reply))).err().map(|violation| violation.checker)

@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use peer_ring_core::coordinator::Ask;
 use peer_ring_core::id::CallerId;
-use peer_ring_kv::{Action, Command, Kv, Namespace, Quorum};
+use peer_ring_kv_core::{Action, Command, Kv, Namespace, Quorum};
+use peer_ring_sim_core::subject::ask;
+use peer_ring_sim_core::world::NodeIndex;
 
 use crate::scene::names::Names;
 use crate::scene::show::Gallery;
@@ -13,8 +15,6 @@ use crate::scene::stage::{Answer, Stage};
 use crate::scene::step::{Question, Quorums, Request, Step};
 use crate::scene::tally::{Add, Tally};
 use crate::scene::{Scene, SceneError, tell};
-use peer_ring_sim_core::subject::ask;
-use peer_ring_sim_core::world::NodeIndex;
 
 /// The duration of a step, which lets its immediate effects happen before the next step.
 const STEP: Duration = Duration::from_millis(1);

@@ -7,14 +7,14 @@ use peer_ring_core::app::{App, decode, table_key};
 use peer_ring_core::id::{AppId, NodeName, PartitionId, Seat};
 use peer_ring_core::key::Key;
 use peer_ring_core::view::View;
-use peer_ring_kv::Kv;
+use peer_ring_kv_core::Kv;
+use peer_ring_sim_core::world::NodeIndex;
 
 use crate::scene::names::Names;
 use crate::scene::stage::{Held, Stage};
 use crate::scene::step::Show;
 use crate::scene::tally::Tally;
 use crate::scene::tell;
-use peer_ring_sim_core::world::NodeIndex;
 
 /// A cluster to inspect.
 pub struct Gallery<'a, S> {

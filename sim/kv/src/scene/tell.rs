@@ -2,7 +2,7 @@
 
 use peer_ring_core::app::{App, decode};
 use peer_ring_core::failure::Failure;
-use peer_ring_kv::{Kv, Reply};
+use peer_ring_kv_core::{Kv, Reply};
 
 use crate::scene::names::Names;
 use crate::scene::stage::Answer;

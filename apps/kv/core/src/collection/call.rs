@@ -106,7 +106,8 @@ impl Call {
         }
     }
 
-    pub(crate) fn value_bytes(&self) -> usize {
+    #[doc(hidden)]
+    pub fn value_bytes(&self) -> usize {
         match self {
             Self::Load { chunk, .. } => chunk.bytes(),
             Self::Queue { step, .. } => step.value_bytes(),

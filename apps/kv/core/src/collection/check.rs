@@ -15,8 +15,8 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use xxhash_rust::xxh3::xxh3_64;
 
-#[cfg(feature = "server")]
-pub(crate) use replica::damage_of_lone_head;
+#[doc(hidden)]
+pub use replica::damage_of_lone_head;
 pub use replica::damaged_keys;
 
 use super::entries::{ListMeta, decode};
@@ -63,7 +63,8 @@ pub(crate) enum Damage {
 
 /// Where a check goes on. The default is its beginning.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Cursor {
+#[doc(hidden)]
+pub struct Cursor {
     /// The lowest key that is not checked yet.
     key: Vec<u8>,
     /// In a list, the next [place](ListMeta).

@@ -71,11 +71,13 @@ pub(crate) fn decode_score(bytes: &[u8]) -> f64 {
     f64::from_bits(if bits & SIGN == 0 { !bits } else { bits ^ SIGN })
 }
 
-pub(crate) fn encode(value: &impl Serialize) -> Vec<u8> {
+#[doc(hidden)]
+pub fn encode(value: &impl Serialize) -> Vec<u8> {
     postcard::to_extend(value, Vec::new()).expect("a vector takes all")
 }
 
-pub(crate) fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, CollectionError> {
+#[doc(hidden)]
+pub fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, CollectionError> {
     postcard::from_bytes(bytes).or(Err(CollectionError::Damaged))
 }
 

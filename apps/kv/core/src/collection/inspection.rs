@@ -12,7 +12,8 @@ use super::{CollectionError, Kind};
 
 /// One step. It may be sent twice.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Inspection {
+#[doc(hidden)]
+pub struct Inspection {
     /// `None` only asks whether the owner has this command.
     pub key: Option<Bytes>,
     pub from: Cursor,
@@ -22,7 +23,8 @@ pub(crate) struct Inspection {
 
 /// The result of a step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Finding {
+#[doc(hidden)]
+pub enum Finding {
     /// The check has ended, or the key has no collection.
     Sound,
     /// The next step goes on here.
@@ -34,7 +36,7 @@ pub(crate) enum Finding {
 }
 
 impl Inspection {
-    pub fn run(self, store: &impl RawStore) -> Finding {
+    pub(crate) fn run(self, store: &impl RawStore) -> Finding {
         let Some(key) = &self.key else { return Finding::Sound };
         let Some((kind, head)) = store.value(key).and_then(|it| Some((Kind::of(&it)?, it))) else {
             return Finding::Sound;

@@ -25,7 +25,8 @@ const ENTRY_OVERHEAD_BYTES: u64 = 16;
 type Result<T> = std::result::Result<T, CollectionError>;
 
 /// A key and a value.
-pub(crate) type Entry = (Vec<u8>, Vec<u8>);
+#[doc(hidden)]
+pub type Entry = (Vec<u8>, Vec<u8>);
 
 /// Takes the entries of a walk, and says whether to go on.
 type Visit<'v> = dyn FnMut(&[u8], &[u8]) -> ControlFlow<()> + 'v;

@@ -17,7 +17,8 @@ use crate::namespace::Namespace;
 const EVENTS_MAX: usize = 16;
 
 /// Logs the writes of one command, if their namespace has a history.
-pub(crate) struct Log {
+#[doc(hidden)]
+pub struct Log {
     history: Option<History>,
     /// How many more bytes of values it keeps.
     room: usize,

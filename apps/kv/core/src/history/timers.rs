@@ -20,7 +20,8 @@ const KEY_BYTES_MAX: usize = 1 << 20;
 
 /// Where a pass goes on. The default is its beginning. A step may be sent twice.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct TimerPass {
+#[doc(hidden)]
+pub struct TimerPass {
     /// A position in the partition.
     pub position: u64,
     /// The first and last position of the partition that the other fields are about.

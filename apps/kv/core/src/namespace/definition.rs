@@ -261,7 +261,8 @@ impl Definition {
 }
 
 impl Flaw {
-    pub(crate) fn new(field: &'static str, problem: impl Into<String>) -> Self {
+    #[doc(hidden)]
+    pub fn new(field: &'static str, problem: impl Into<String>) -> Self {
         Self { field, problem: problem.into() }
     }
 }

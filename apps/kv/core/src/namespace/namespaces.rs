@@ -136,8 +136,8 @@ impl Namespaces {
         &self.dropped
     }
 
-    #[cfg(feature = "server")]
-    pub(crate) fn histories(&self) -> impl Iterator<Item = (&Namespace, &History)> {
+    #[doc(hidden)]
+    pub fn histories(&self) -> impl Iterator<Item = (&Namespace, &History)> {
         self.histories.iter().filter(|_| self.are_shared)
     }
 

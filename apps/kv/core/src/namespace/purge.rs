@@ -1,6 +1,6 @@
 //! The steps of a drop, between the order that closes a namespace and the one that removes it.
 //!
-//! A node's [admin](crate::admin) performs them, and so does the simulator.
+//! A node's admin performs them, and so does the simulator.
 
 use std::num::NonZeroU8;
 

@@ -68,7 +68,8 @@ impl Definition {
         Self { consistency: Some(consistency), ..self }
     }
 
-    pub(crate) fn report(self, name: &str, ring: &Ring) -> NamespaceReport {
+    #[doc(hidden)]
+    pub fn report(self, name: &str, ring: &Ring) -> NamespaceReport {
         let Self {
             settings,
             consistency,

@@ -4,7 +4,7 @@
 //! command runs here once, as it does in a transaction; the front repeats it (`blocking.rs`).
 
 mod algebra;
-pub(crate) mod blocking;
+pub mod blocking;
 mod group;
 mod hash;
 mod list;
@@ -34,7 +34,7 @@ type Result<T = Value> = std::result::Result<T, CommandError>;
 
 /// A command on collections.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Words {
+pub struct Words {
     /// They begin with its name.
     pub words: Vec<Bytes>,
     /// The indices of its keys. They are not sent to the owner.
@@ -77,7 +77,7 @@ impl Words {
         self.words.iter().map(|word| word.len() + 4).sum()
     }
 
-    pub fn run(&self, store: &dyn Store) -> Result {
+    pub(crate) fn run(&self, store: &dyn Store) -> Result {
         let name =
             self.name().ok_or(CommandError::Said("the owner of this key lacks this command"))?;
         let call = Call { store, name, words: &self.words };

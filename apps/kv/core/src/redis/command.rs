@@ -2,10 +2,10 @@
 
 mod list;
 
-pub(crate) use list::{ALL, Name};
+pub use list::{ALL, Name};
 use list::{ROWS, find_upper};
 
-pub(crate) use peer_ring_fronts::resp::spec::{CommandGroup, CommandSpec, KeyPositions};
+pub use peer_ring_fronts::resp::spec::{CommandGroup, CommandSpec, KeyPositions};
 
 use peer_ring_fronts::resp::flags::Flags;
 
@@ -15,7 +15,7 @@ const NAME_BYTES_MAX: usize = 16;
 impl Name {
     /// Looks up a command by name, ignoring case.
     #[inline]
-    pub(crate) fn find(name: &[u8]) -> Option<Self> {
+    pub fn find(name: &[u8]) -> Option<Self> {
         let mut upper = [0; NAME_BYTES_MAX];
         let upper = upper.get_mut(..name.len())?;
         for (upper, byte) in upper.iter_mut().zip(name) {
@@ -25,12 +25,12 @@ impl Name {
     }
 
     /// The command's metadata.
-    pub(crate) fn row(self) -> &'static CommandSpec {
+    pub fn row(self) -> &'static CommandSpec {
         &ROWS[self as usize]
     }
 
     /// Whether it writes a collection, and shows nothing of what that holds.
-    pub(crate) fn is_blind(self) -> bool {
+    pub fn is_blind(self) -> bool {
         use Name::*;
         matches!(self, Lpush | Rpush | Lpushx | Rpushx | Lset | Linsert | Lrem | Ltrim)
             || matches!(self, Hset | Hmset | Hsetnx | Hdel | Sadd | Srem | Zadd | Zrem)
@@ -39,14 +39,14 @@ impl Name {
     }
 
     /// Whether a consumer needs it to empty a collection, so that it must work when memory is short.
-    pub(crate) fn drains(self) -> bool {
+    pub fn drains(self) -> bool {
         matches!(self, Self::Lmove | Self::Blmove | Self::Rpoplpush | Self::Brpoplpush)
             || !self.row().flags.has(Flags::DENYOOM) && self != Self::Xgroup
     }
 
     /// Whether the command accepts `count` arguments, including its name.
     #[inline]
-    pub(crate) fn takes(self, count: usize) -> bool {
+    pub fn takes(self, count: usize) -> bool {
         self.row().takes(count)
     }
 }
@@ -75,7 +75,7 @@ mod tests {
 
     #[test]
     fn the_readme_lists_every_command_and_no_other() {
-        let readme = include_str!("../../README.md");
+        let readme = include_str!("../../../README.md");
         let (_, section) = readme.split_once("\n## Redis commands\n").unwrap();
         let (table, _) = section.split_once("\n### ").unwrap();
         let listed = table.lines().filter_map(|line| line.strip_prefix("| `")?.split('`').next());
@@ -86,7 +86,7 @@ mod tests {
         };
         assert_eq!(listed.collect::<Vec<_>>(), wanted(false));
         let (_, section) =
-            include_str!("../../COLLECTIONS.md").split_once("\n## Commands\n").unwrap();
+            include_str!("../../../COLLECTIONS.md").split_once("\n## Commands\n").unwrap();
         let rows = section.lines().skip(1).take_while(|line| line.starts_with('|'));
         let mut listed: Vec<_> = rows.flat_map(|row| row.split('`').skip(1).step_by(2)).collect();
         listed.sort_unstable();

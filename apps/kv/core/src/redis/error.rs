@@ -8,7 +8,8 @@ use crate::redis::Value;
 
 /// Why a command on keys fails.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-pub(crate) enum CommandError {
+#[doc(hidden)]
+pub enum CommandError {
     #[error("wrong number of arguments for '{0}' command")]
     WrongArity(&'static str),
     #[error("unknown subcommand '{given}'. Try {command} HELP.")]

@@ -19,24 +19,30 @@ const SLACK_BYTES: usize = 4 * 1024;
 
 /// What the first op of a transaction says. That tells it from a pipeline's commands, in a way that earlier releases
 /// can run. If the transaction is aborted, the only reply is the reason.
-pub(crate) const TRANSACTION: Value = Value::Status(Bytes::from_static(b"MULTI"));
+pub const TRANSACTION: Value = Value::Status(Bytes::from_static(b"MULTI"));
 
 /// Redis commands on keys with one hash tag, which run as one change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Program {
     /// The position of all its keys.
-    pub(crate) position: u64,
+    #[doc(hidden)]
+    pub position: u64,
     /// If any of these keys has changed, nothing runs.
-    pub(crate) watched: Vec<Watched>,
-    pub(crate) ops: Vec<Op>,
-    pub(crate) sizes: Sizes,
+    #[doc(hidden)]
+    pub watched: Vec<Watched>,
+    #[doc(hidden)]
+    pub ops: Vec<Op>,
+    #[doc(hidden)]
+    pub sizes: Sizes,
     /// The time to live of a new key for which a command names none.
-    pub(crate) ttl_ms: Option<u64>,
+    #[doc(hidden)]
+    pub ttl_ms: Option<u64>,
 }
 
 /// A parsed command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Op {
+#[doc(hidden)]
+pub enum Op {
     /// A command on one key.
     Key(Bytes, KeyOp),
     /// `MGET`.
@@ -67,7 +73,8 @@ pub(crate) enum Op {
 
 /// A command on one key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum KeyOp {
+#[doc(hidden)]
+pub enum KeyOp {
     Read(Query),
     Set(SetOp),
     /// `SETNX`.
@@ -97,7 +104,8 @@ pub(crate) enum KeyOp {
 
 /// `SET` and its variants.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct SetOp {
+#[doc(hidden)]
+pub struct SetOp {
     pub value: Bytes,
     /// `None` for the namespace's default.
     pub expires: Option<Expiry>,
@@ -110,7 +118,8 @@ pub(crate) struct SetOp {
 
 /// The options of `EXPIRE`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ExpireIf {
+#[doc(hidden)]
+pub struct ExpireIf {
     pub nx: bool,
     pub xx: bool,
     pub gt: bool,
@@ -119,42 +128,44 @@ pub(crate) struct ExpireIf {
 
 /// A script with its arguments.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Call {
+#[doc(hidden)]
+pub struct Call {
     pub source: Bytes,
     pub keys: Vec<Bytes>,
     pub arguments: Vec<Bytes>,
     pub may_write: bool,
 }
 
+#[doc(hidden)]
 impl Program {
     /// The program that reads the state of `key` for `WATCH`.
-    pub(crate) fn watch(key: Bytes) -> Self {
+    pub fn watch(key: Bytes) -> Self {
         let (position, ops) = (long_key::position(&key).position(), vec![Op::Watch(key)]);
         Self { position, watched: Vec::new(), ops, sizes: Sizes::default(), ttl_ms: None }
     }
 
     /// Whether it is such a program, which is a plain read.
-    pub(crate) fn only_watches(&self) -> bool {
+    pub fn only_watches(&self) -> bool {
         matches!(self.ops[..], [Op::Watch(_)])
     }
 
     /// The position of its keys.
-    pub(crate) fn key(&self) -> Key {
+    pub fn key(&self) -> Key {
         Key::at(self.position)
     }
 
     /// The keys that it names.
-    pub(crate) fn keys(&self) -> impl Iterator<Item = &Bytes> {
+    pub fn keys(&self) -> impl Iterator<Item = &Bytes> {
         self.ops.iter().flat_map(Op::keys).chain(self.watched.iter().map(|it| &it.key))
     }
 
     /// Whether it only checks a collection, and so runs in a namespace of any level.
-    pub(crate) fn only_checks(&self) -> bool {
+    pub fn only_checks(&self) -> bool {
         matches!(&self.ops[..], [Op::Inspect(step)] if !step.repairs)
     }
 
     /// Whether its replies may be large.
-    pub(crate) fn shows_values(&self) -> bool {
+    pub fn shows_values(&self) -> bool {
         self.ops.iter().any(|op| match op {
             Op::Key(_, KeyOp::Set(set)) => set.gets,
             Op::Key(_, op) => {
@@ -167,7 +178,7 @@ impl Program {
     }
 
     /// Checks that it fits into a message: it may be about as large as one key and one value.
-    pub(crate) fn check_size(&self) -> Result<(), TooLarge> {
+    pub fn check_size(&self) -> Result<(), TooLarge> {
         let bytes_max = u64::from(self.sizes.key_bytes_max) + u64::from(self.sizes.value_bytes_max);
         let keys: usize = self.keys().map(|key| key.len() + ENTRY_BYTES).sum();
         let bytes = self.value_bytes() + keys + self.ops.len() * ENTRY_BYTES;
@@ -176,7 +187,7 @@ impl Program {
     }
 
     /// The bytes of the values in it.
-    pub(crate) fn value_bytes(&self) -> usize {
+    pub fn value_bytes(&self) -> usize {
         let bytes = |op: &Op| match op {
             Op::Key(_, KeyOp::IncrementFloat(value)) => value.len(),
             Op::Say(value) => value.bytes(),
@@ -235,9 +246,7 @@ impl Op {
 ///
 /// # Errors
 /// [`CommandError::CrossSlot`] if they have several hash tags.
-pub(crate) fn position<'a>(
-    keys: impl Iterator<Item = &'a Bytes>,
-) -> Result<Option<u64>, CommandError> {
+pub fn position<'a>(keys: impl Iterator<Item = &'a Bytes>) -> Result<Option<u64>, CommandError> {
     let mut positions = keys.map(|key| long_key::position(key).position());
     let first = positions.next();
     if positions.all(|other| Some(other) == first) {

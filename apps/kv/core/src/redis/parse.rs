@@ -22,7 +22,7 @@ const TIME_OPTIONS: [(&str, Unit); 4] = [
 
 /// Parses a command whose number of words `name` takes. `None` if it is a script, or needs a
 /// connection or the whole cluster.
-pub(crate) fn op<A: Arguments + ?Sized>(
+pub fn op<A: Arguments + ?Sized>(
     name: Name,
     words: &A,
     wall: Wall,
@@ -61,7 +61,7 @@ pub(crate) fn op<A: Arguments + ?Sized>(
 }
 
 /// Parses the keys and arguments of `EVAL` or a variant. `source` gives the script.
-pub(crate) fn call<A: Arguments + ?Sized>(
+pub fn call<A: Arguments + ?Sized>(
     name: Name,
     words: &A,
     source: impl FnOnce() -> Result<Bytes, CommandError>,

@@ -16,7 +16,8 @@ const EMBEDDED_BYTES_MAX: usize = 44;
 
 /// A question about a value, which may be missing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Query {
+#[doc(hidden)]
+pub enum Query {
     /// `GET`.
     Value,
     /// `EXISTS` of one key.
@@ -95,7 +96,7 @@ impl Query {
 }
 
 /// A string that was found; null for nothing, and for a collection.
-pub(crate) fn string(found: Option<Found>) -> Value {
+pub(super) fn string(found: Option<Found>) -> Value {
     found.filter(|found| found.kind().is_none()).map(|found| found.value).into()
 }
 

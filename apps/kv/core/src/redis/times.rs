@@ -9,7 +9,7 @@ use crate::redis::CommandError;
 
 /// The unit and origin of a time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Unit {
+pub enum Unit {
     /// In seconds from now.
     Seconds,
     /// In milliseconds from now.
@@ -22,7 +22,7 @@ pub(crate) enum Unit {
 
 /// Parses an integer as Redis does.
 #[inline]
-pub(crate) fn integer(bytes: &[u8]) -> Result<i64, CommandError> {
+pub fn integer(bytes: &[u8]) -> Result<i64, CommandError> {
     arguments::integer(bytes).map_err(|_| CommandError::NotAnInteger)
 }
 
@@ -31,12 +31,7 @@ impl Unit {
     ///
     /// # Errors
     /// [`CommandError::InvalidExpireTime`] if the time is out of range.
-    pub(crate) fn instant(
-        self,
-        time: i64,
-        now: Wall,
-        command: &'static str,
-    ) -> Result<i64, CommandError> {
+    pub fn instant(self, time: i64, now: Wall, command: &'static str) -> Result<i64, CommandError> {
         let invalid = CommandError::InvalidExpireTime(command);
         let now = i64::try_from(now.0).unwrap_or(i64::MAX);
         let millis = match self {
@@ -49,7 +44,7 @@ impl Unit {
     }
 
     /// Converts `expires` to the remaining time or to an absolute time, in this unit.
-    pub(crate) fn of(self, expires: Expiry, now: Wall) -> i64 {
+    pub fn of(self, expires: Expiry, now: Wall) -> i64 {
         let at = i64::try_from(expires.0).unwrap_or(i64::MAX);
         let left = i64::try_from(expires.0.saturating_sub(now.0)).unwrap_or(i64::MAX);
         match self {

@@ -11,14 +11,16 @@ use crate::keyspace::Keyspace;
 
 /// A key, and its state when `WATCH` read it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Watched {
+#[doc(hidden)]
+pub struct Watched {
     pub key: Bytes,
     pub state: WatchedState,
 }
 
 /// The state of a key. Earlier releases know only the first two, which miss a write that is undone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum WatchedState {
+#[doc(hidden)]
+pub enum WatchedState {
     Missing,
     Value(Tag, Option<Expiry>),
     /// Its record has a value.

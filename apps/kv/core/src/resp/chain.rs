@@ -22,7 +22,7 @@ use crate::redis::{CommandError, ExpireIf, KeyOp, Op, SetOp};
 use crate::ttl::PAST;
 
 /// A request of two steps.
-pub(super) struct Chain {
+pub struct Chain {
     key: Bytes,
     then: SecondStep,
     step: ChainStep,
@@ -63,7 +63,7 @@ enum StepReply {
 
 impl Chain {
     /// The request for `op`, if two steps can do it. `fresh` is the expiry of a new value.
-    pub(super) fn of(op: &Op, fresh: Option<Expiry>, now: Wall) -> Option<Self> {
+    pub fn of(op: &Op, fresh: Option<Expiry>, now: Wall) -> Option<Self> {
         let Op::Key(key, op) = op else {
             return None;
         };
@@ -82,12 +82,12 @@ impl Chain {
     }
 
     /// Sends the first step.
-    pub(super) fn ask(&self, requests: &mut NodeRequests<'_>) {
+    pub fn ask(&self, requests: &mut NodeRequests<'_>) {
         requests.ask(0, Action::Get { key: self.key.clone() });
     }
 
     /// Handles the response to a step, and sends the next step.
-    pub(super) fn answer(&mut self, answer: StoreResult, requests: &mut NodeRequests<'_>) {
+    pub fn answer(&mut self, answer: StoreResult, requests: &mut NodeRequests<'_>) {
         let step = std::mem::replace(&mut self.step, ChainStep::Reading);
         self.step = match (step, answer) {
             (_, Err(failure)) => ChainStep::Known(Err(failure)),
@@ -100,22 +100,22 @@ impl Chain {
     }
 
     /// Whether a step remains to be sent.
-    pub(super) fn has_more(&self) -> bool {
+    pub fn has_more(&self) -> bool {
         matches!(self.step, ChainStep::Reading)
     }
 
     /// Whether the reply is ready.
-    pub(super) fn is_done(&self) -> bool {
+    pub fn is_done(&self) -> bool {
         matches!(self.step, ChainStep::Known(_))
     }
 
     /// The bytes of the value that it holds.
-    pub(super) fn held_bytes(&self) -> usize {
+    pub fn held_bytes(&self) -> usize {
         self.held_bytes
     }
 
     /// Writes the reply.
-    pub(super) fn write(&self, writer: &mut Writer<'_>) -> Outcome {
+    pub fn write(&self, writer: &mut Writer<'_>) -> Outcome {
         match &self.step {
             ChainStep::Known(Ok(StepReply::Number(number))) => writer.integer(*number),
             ChainStep::Known(Ok(StepReply::Value(value))) => write_value(value.as_deref(), writer),

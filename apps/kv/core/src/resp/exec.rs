@@ -24,7 +24,7 @@ use crate::redis::{
 };
 
 /// A transaction in flight.
-pub(super) struct Exec {
+pub struct Exec {
     unsent: VecDeque<Program>,
     is_waiting: bool,
     /// The places of the scripts in the last change that was sent.
@@ -58,7 +58,7 @@ enum End {
 impl Exec {
     /// # Errors
     /// Keys are watched or a command cannot be split, and they have several hash tags. Or a change would be too large.
-    pub(super) fn new(
+    pub fn new(
         ops: Vec<Op>,
         watched: Vec<Watched>,
         terms: &ParseContext<'_>,
@@ -96,12 +96,12 @@ impl Exec {
         })
     }
 
-    pub(super) fn followed_by(self, effects: Vec<Box<dyn FnOnce()>>) -> Self {
+    pub fn followed_by(self, effects: Vec<Box<dyn FnOnce()>>) -> Self {
         Self { effects, ..self }
     }
 
     /// Sends the next change.
-    pub(super) fn ask(&mut self, requests: &mut NodeRequests<'_>) {
+    pub fn ask(&mut self, requests: &mut NodeRequests<'_>) {
         if let Some(program) = self.unsent.pop_front() {
             self.is_waiting = true;
             let places = 0..program.ops.len();
@@ -110,7 +110,7 @@ impl Exec {
         }
     }
 
-    pub(super) fn answer(&mut self, answer: StoreResult, requests: &mut NodeRequests<'_>) {
+    pub fn answer(&mut self, answer: StoreResult, requests: &mut NodeRequests<'_>) {
         self.is_waiting = false;
         self.end = match answer {
             Ok(Reply::Redis(Some(replies))) => match replies.first() {
@@ -140,24 +140,24 @@ impl Exec {
         self.replies.push(reply);
     }
 
-    pub(super) fn scripts(&self) -> &[usize] {
+    pub fn scripts(&self) -> &[usize] {
         &self.scripts
     }
 
     /// Whether changes remain to be sent.
-    pub(super) fn has_more(&self) -> bool {
+    pub fn has_more(&self) -> bool {
         !self.unsent.is_empty()
     }
 
-    pub(super) fn is_done(&self) -> bool {
+    pub fn is_done(&self) -> bool {
         !self.is_waiting && !self.has_more()
     }
 
-    pub(super) fn held_bytes(&self) -> usize {
+    pub fn held_bytes(&self) -> usize {
         self.held_bytes
     }
 
-    pub(super) fn write(self, writer: &mut Writer<'_>) -> Outcome {
+    pub fn write(self, writer: &mut Writer<'_>) -> Outcome {
         match &self.end {
             None => {
                 self.effects.into_iter().for_each(|effect| effect());

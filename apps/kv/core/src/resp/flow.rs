@@ -9,7 +9,7 @@ use peer_ring_fronts::Limits;
 
 /// The work in flight on one connection.
 #[derive(Clone, Debug)]
-pub(super) struct FlowControl {
+pub struct FlowControl {
     limits: Limits,
     commands: usize,
     /// The number of commands in flight that read values.
@@ -21,7 +21,7 @@ pub(super) struct FlowControl {
 
 impl FlowControl {
     /// Starts with nothing in flight.
-    pub(super) fn new(limits: Limits) -> Self {
+    pub fn new(limits: Limits) -> Self {
         let expected_reply_bytes = limits.value_bytes_max as usize;
         Self {
             limits,
@@ -35,14 +35,14 @@ impl FlowControl {
 
     /// Records that a command was sent.
     #[inline]
-    pub(super) fn asked(&mut self, reads_values: bool) {
+    pub fn asked(&mut self, reads_values: bool) {
         self.commands += 1;
         self.reads += usize::from(reads_values);
     }
 
     /// Records the response to a command.
     #[inline]
-    pub(super) fn answered(&mut self, reads_values: bool, reply_bytes: usize) {
+    pub fn answered(&mut self, reads_values: bool, reply_bytes: usize) {
         self.commands -= 1;
         if !reads_values {
             return;
@@ -54,29 +54,31 @@ impl FlowControl {
 
     /// Records the start of a request of `request_bytes` bytes.
     #[inline]
-    pub(super) fn begin(&mut self, request_bytes: usize) {
+    pub fn begin(&mut self, request_bytes: usize) {
         self.request_bytes += request_bytes;
     }
 
     /// Records the end of a request of `request_bytes` bytes.
     #[inline]
-    pub(super) fn end(&mut self, request_bytes: usize) {
+    pub fn end(&mut self, request_bytes: usize) {
         self.request_bytes -= request_bytes;
     }
 
     /// Adds `reply_bytes` to the bytes queued behind earlier replies.
-    pub(super) fn hold(&mut self, reply_bytes: usize) {
+    #[inline]
+    pub fn hold(&mut self, reply_bytes: usize) {
         self.held_bytes += reply_bytes;
     }
 
     /// Subtracts `reply_bytes` from the bytes queued behind earlier replies.
-    pub(super) fn release(&mut self, reply_bytes: usize) {
+    #[inline]
+    pub fn release(&mut self, reply_bytes: usize) {
         self.held_bytes -= reply_bytes;
     }
 
     /// Whether another command fits, given the commands in flight and the unsent replies.
     #[inline]
-    pub(super) fn has_room(&self, output_bytes: usize) -> bool {
+    pub fn has_room(&self, output_bytes: usize) -> bool {
         // The next command may also be a read. A single read is allowed regardless of its size.
         let expected = match self.reads {
             0 => 0,
@@ -89,28 +91,29 @@ impl FlowControl {
     }
 
     /// Whether so many replies are likely to fit into one.
-    pub(super) fn expects_small_replies(&self, count: usize) -> bool {
+    pub fn expects_small_replies(&self, count: usize) -> bool {
         self.expected_reply_bytes.saturating_mul(count) <= self.limits.value_bytes_max as usize
     }
 
     /// Whether nothing is in flight or queued.
-    #[cfg(test)]
-    pub(super) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.commands == 0 && self.request_bytes == 0 && self.held_bytes == 0
     }
 
     /// Whether the unread replies exceed the connection's limit.
-    pub(super) fn is_overfull(&self, output_bytes: usize) -> bool {
+    #[inline]
+    pub fn is_overfull(&self, output_bytes: usize) -> bool {
         output_bytes + self.held_bytes > self.limits.output_bytes_max as usize
     }
 
     /// The reply bytes queued behind earlier replies.
-    pub(super) fn held_bytes(&self) -> usize {
+    #[inline]
+    pub fn held_bytes(&self) -> usize {
         self.held_bytes
     }
 
     /// The maximum total size of the values in one reply.
-    pub(super) fn values_bytes_max(&self) -> u32 {
+    pub fn values_bytes_max(&self) -> u32 {
         self.limits.output_bytes_max / 2
     }
 }

@@ -20,7 +20,7 @@ use crate::collection::entries::decode;
 use crate::redis::{Program, Value, WatchedState};
 
 /// A multi-key request.
-pub(super) struct Gather {
+pub struct Gather {
     wants: KeyOperation,
     /// Holds the keys and values.
     request: Request,
@@ -36,7 +36,7 @@ pub(super) struct Gather {
 
 /// The operation on each key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum KeyOperation {
+pub enum KeyOperation {
     /// `MGET`: reads the value.
     Values,
     /// `EXISTS`: counts the key if it exists.
@@ -56,7 +56,7 @@ enum GatherError {
 
 impl Gather {
     /// Wraps a request whose argument sizes have already been checked.
-    pub(super) fn new(wants: KeyOperation, request: Request) -> Self {
+    pub fn new(wants: KeyOperation, request: Request) -> Self {
         let arguments = request.count() - 1;
         let total = match wants {
             KeyOperation::Values
@@ -87,7 +87,7 @@ impl Gather {
     }
 
     /// Sends as many commands as there is room for, and at least one if none is in flight.
-    pub(super) fn ask(&mut self, requests: &mut NodeRequests<'_>) {
+    pub fn ask(&mut self, requests: &mut NodeRequests<'_>) {
         while self.has_more() && (self.asked == self.answered || requests.has_room()) {
             let action = self.action(self.asked, requests);
             if self.asked > self.answered && requests.writes_again(&action) {
@@ -99,12 +99,7 @@ impl Gather {
     }
 
     /// Handles the response for key number `part`, and sends more commands.
-    pub(super) fn answer(
-        &mut self,
-        part: u32,
-        answer: StoreResult,
-        requests: &mut NodeRequests<'_>,
-    ) {
+    pub fn answer(&mut self, part: u32, answer: StoreResult, requests: &mut NodeRequests<'_>) {
         self.answered += 1;
         match answer {
             Ok(Reply::Value(found)) => {
@@ -142,22 +137,22 @@ impl Gather {
     }
 
     /// Whether commands remain to be sent.
-    pub(super) fn has_more(&self) -> bool {
+    pub fn has_more(&self) -> bool {
         self.asked < self.total && self.problem.is_none()
     }
 
     /// Whether the reply is ready.
-    pub(super) fn is_done(&self) -> bool {
+    pub fn is_done(&self) -> bool {
         self.asked == self.answered && !self.has_more()
     }
 
     /// The bytes of the values that it holds.
-    pub(super) fn held_bytes(&self) -> usize {
+    pub fn held_bytes(&self) -> usize {
         self.values_bytes
     }
 
     /// Writes the reply.
-    pub(super) fn write(&self, writer: &mut Writer<'_>) -> Outcome {
+    pub fn write(&self, writer: &mut Writer<'_>) -> Outcome {
         match &self.problem {
             Some(GatherError::Failed(failure)) => return self.write_failure(failure, writer),
             Some(GatherError::Refused(refusal)) => {

@@ -16,7 +16,7 @@ use crate::app::Action;
 use crate::redis::Value;
 
 /// A parsed request.
-pub(super) enum RequestPlan {
+pub enum RequestPlan {
     /// One command, whose response determines the reply.
     Single(ReplyFormat, Action),
     /// Several commands.
@@ -26,7 +26,7 @@ pub(super) enum RequestPlan {
 }
 
 /// A request of several commands.
-pub(super) enum MultiCommandRequest {
+pub enum MultiCommandRequest {
     /// One for each of its keys.
     Gather(Gather),
     /// One after the other.
@@ -46,7 +46,7 @@ pub(super) enum MultiCommandRequest {
 /// A request that does not need the store is *answered* immediately, but its reply waits for
 /// earlier replies. A *single* command waits for its response, and then possibly for earlier
 /// replies. A request of *many* commands sends more as responses arrive, until its reply is ready.
-pub(super) enum Job {
+pub enum Job {
     /// The encoded reply.
     Answered(Bytes),
     /// One command, with its response if that has arrived.
@@ -57,7 +57,7 @@ pub(super) enum Job {
 
 impl Job {
     /// Handles a response. Returns whether the reply is ready.
-    pub(super) fn answer(
+    pub fn answer(
         &mut self,
         part: u32,
         answer: StoreResult,
@@ -78,7 +78,8 @@ impl Job {
     }
 
     /// Whether the reply is ready.
-    pub(super) fn is_done(&self) -> bool {
+    #[inline]
+    pub fn is_done(&self) -> bool {
         match self {
             Self::Answered(_) => true,
             Self::Single(_, answer) => answer.is_some(),
@@ -87,7 +88,7 @@ impl Job {
     }
 
     /// The places of the scripts in the change that it waits for, which has some.
-    pub(super) fn scripts(&self) -> &[usize] {
+    pub fn scripts(&self) -> &[usize] {
         if let Self::Many(many) = self
             && let MultiCommandRequest::Exec(exec) = &**many
         {
@@ -97,7 +98,8 @@ impl Job {
     }
 
     /// The bytes that it holds for its reply.
-    pub(super) fn held_bytes(&self) -> usize {
+    #[inline]
+    pub fn held_bytes(&self) -> usize {
         match self {
             Self::Answered(bytes) => bytes.len(),
             Self::Single(_, answer) => answer.as_ref().map_or(0, answer_bytes),
@@ -106,12 +108,7 @@ impl Job {
     }
 
     /// Writes the reply if it is ready. Returns the outcome if it still needs to be counted.
-    pub(super) fn write(
-        self,
-        wall: Wall,
-        protocol: Protocol,
-        output: &mut BytesMut,
-    ) -> Option<Outcome> {
+    pub fn write(self, wall: Wall, protocol: Protocol, output: &mut BytesMut) -> Option<Outcome> {
         match self {
             Self::Answered(bytes) => {
                 output.extend_from_slice(&bytes);
@@ -127,7 +124,7 @@ impl Job {
 
 impl MultiCommandRequest {
     /// Sends the first commands.
-    pub(super) fn ask(&mut self, requests: &mut NodeRequests<'_>) {
+    pub fn ask(&mut self, requests: &mut NodeRequests<'_>) {
         match self {
             Self::Gather(gather) => gather.ask(requests),
             Self::Chain(chain) => chain.ask(requests),
@@ -140,7 +137,7 @@ impl MultiCommandRequest {
 
     /// Whether later requests must wait, so that they do not overtake this request's unsent
     /// commands.
-    pub(super) fn holds_back(&self) -> bool {
+    pub fn holds_back(&self) -> bool {
         match self {
             Self::Gather(gather) => gather.has_more(),
             Self::Chain(chain) => chain.has_more(),
@@ -152,7 +149,8 @@ impl MultiCommandRequest {
     }
 
     /// Whether the reply is ready.
-    pub(super) fn is_done(&self) -> bool {
+    #[inline]
+    pub fn is_done(&self) -> bool {
         match self {
             Self::Gather(gather) => gather.is_done(),
             Self::Chain(chain) => chain.is_done(),
@@ -174,6 +172,7 @@ impl MultiCommandRequest {
         }
     }
 
+    #[inline]
     fn held_bytes(&self) -> usize {
         match self {
             Self::Gather(gather) => gather.held_bytes(),

@@ -13,13 +13,13 @@ use super::tag::Tag;
 
 /// What a command does to its key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum KeyAccess {
+pub enum KeyAccess {
     Read,
     Write,
 }
 
 /// The keyed commands in flight. Keys with the same hash count as one key, which only costs a wait.
-pub(super) struct KeyOrder {
+pub struct KeyOrder {
     /// The hashes of each command's keys, by its tag.
     commands: AHashMap<u64, SmallVec<[u64; 1]>>,
     /// For each key hash: the kind of access and the number of commands.
@@ -27,27 +27,28 @@ pub(super) struct KeyOrder {
 }
 
 impl KeyOrder {
-    /// Starts with nothing in flight.
-    pub(super) fn new() -> Self {
-        let (commands, keys) = (RandomState::new(), RandomState::new());
+    /// Starts with nothing in flight. `seed` keeps a client from choosing keys whose hashes collide.
+    pub fn new(seed: u64) -> Self {
+        let [commands, keys] = [0, 1].map(|map| RandomState::with_seeds(seed, map, !seed, 0));
         Self { commands: AHashMap::with_hasher(commands), keys: AHashMap::with_hasher(keys) }
     }
 
     /// Whether a command must wait for others on its key.
     #[inline]
-    pub(super) fn must_wait(&self, key: &[u8], access: KeyAccess) -> bool {
+    pub fn must_wait(&self, key: &[u8], access: KeyAccess) -> bool {
         let under_way = self.keys.get(&self.hash(key));
         under_way.is_some_and(|(other, _)| [*other, access].contains(&KeyAccess::Write))
     }
 
     /// Whether any key is being written.
-    pub(super) fn has_writes(&self) -> bool {
+    #[inline]
+    pub fn has_writes(&self) -> bool {
         self.keys.values().any(|(access, _)| *access == KeyAccess::Write)
     }
 
     /// Records one key of a command that starts, and does not have to wait.
     #[inline]
-    pub(super) fn begin(&mut self, tag: Tag, key: &[u8], access: KeyAccess) {
+    pub fn begin(&mut self, tag: Tag, key: &[u8], access: KeyAccess) {
         let hash = self.hash(key);
         self.commands.entry(tag.0).or_default().push(hash);
         self.keys.entry(hash).or_insert((access, 0)).1 += 1;
@@ -55,7 +56,7 @@ impl KeyOrder {
 
     /// Records that a command has completed.
     #[inline]
-    pub(super) fn end(&mut self, tag: Tag) {
+    pub fn end(&mut self, tag: Tag) {
         for hash in self.commands.remove(&tag.0).unwrap_or_default() {
             if let Entry::Occupied(mut key) = self.keys.entry(hash) {
                 key.get_mut().1 -= 1;
@@ -77,7 +78,7 @@ mod tests {
 
     #[test]
     fn a_key_is_read_until_every_read_of_it_has_ended() {
-        let mut order = KeyOrder::new();
+        let mut order = KeyOrder::new(0);
         order.begin(Tag(1), b"k", KeyAccess::Read);
         order.begin(Tag(2), b"k", KeyAccess::Read);
         order.end(Tag(1));

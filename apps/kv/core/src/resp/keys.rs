@@ -1,7 +1,5 @@
 //! `KEYS` and `RANDOMKEY`: list the database until enough keys are found.
 
-use std::hash::{BuildHasher, RandomState};
-
 use bytes::Bytes;
 use peer_ring_core::failure::Failure;
 use peer_ring_core::key::Partitions;
@@ -23,7 +21,7 @@ const ANY_AT_ONCE: u32 = 1;
 const KEY_OVERHEAD_BYTES: usize = size_of::<Bytes>();
 
 /// A search in progress.
-pub(super) struct KeySearch {
+pub struct KeySearch {
     wanted: Wanted,
     partitions: Partitions,
     generation: u32,
@@ -48,7 +46,7 @@ enum Problem {
 }
 
 impl KeySearch {
-    pub(super) fn matching(partitions: (Partitions, u32), pattern: Bytes) -> Self {
+    pub fn matching(partitions: (Partitions, u32), pattern: Bytes) -> Self {
         Self::new(
             Wanted::Matching(pattern),
             partitions,
@@ -56,8 +54,8 @@ impl KeySearch {
         )
     }
 
-    pub(super) fn any(partitions: (Partitions, u32)) -> Self {
-        let from = Cursor::anywhere(partitions.0, RandomState::new().hash_one(()));
+    pub fn any(partitions: (Partitions, u32), random: u64) -> Self {
+        let from = Cursor::anywhere(partitions.0, random);
         Self::new(
             Wanted::Any { has_wrapped: false },
             partitions,
@@ -78,7 +76,7 @@ impl KeySearch {
     }
 
     /// Requests the next page, if one is needed.
-    pub(super) fn ask(&mut self, requests: &mut NodeRequests<'_>) {
+    pub fn ask(&mut self, requests: &mut NodeRequests<'_>) {
         while let Some(listing) = self.listing.take() {
             if let Some(action) = listing.next() {
                 self.listing = Some(listing);
@@ -88,7 +86,7 @@ impl KeySearch {
         }
     }
 
-    pub(super) fn answer(&mut self, answer: StoreResult, requests: &mut NodeRequests<'_>) {
+    pub fn answer(&mut self, answer: StoreResult, requests: &mut NodeRequests<'_>) {
         let listing = self.listing.as_mut().expect("it has asked");
         match answer.and_then(|reply| listing.answer(reply).ok_or(Failure::BadCommand)) {
             Ok(_) => self.ask(requests),
@@ -130,15 +128,15 @@ impl KeySearch {
         Some(Listing::new(self.partitions, next?, ALL_AT_ONCE))
     }
 
-    pub(super) fn is_done(&self) -> bool {
+    pub fn is_done(&self) -> bool {
         self.listing.is_none()
     }
 
-    pub(super) fn held_bytes(&self) -> usize {
+    pub fn held_bytes(&self) -> usize {
         self.held_bytes
     }
 
-    pub(super) fn write(&self, writer: &mut Writer<'_>) -> Outcome {
+    pub fn write(&self, writer: &mut Writer<'_>) -> Outcome {
         match (&self.problem, &self.wanted) {
             (Some(Problem::Failed(failure)), _) => return fail(failure, writer),
             (Some(Problem::Refused(refusal)), _) => {

@@ -149,6 +149,10 @@ impl SessionNode for Node {
         self.state.wall
     }
 
+    fn random(&self) -> u64 {
+        self.state.wall.0
+    }
+
     fn partitions(&self) -> Option<Partitions> {
         self.state.partitions.map(|(partitions, _)| partitions)
     }

@@ -15,12 +15,15 @@ use crate::long_key;
 use crate::namespace::Namespace;
 
 /// The node, as a session sees it.
-pub(super) trait SessionNode {
+pub trait SessionNode {
     /// Sends a command to the store. The response carries `tag`.
     fn ask(&mut self, tag: Tag, command: &Command);
 
     /// The node's wall clock.
     fn wall(&self) -> Wall;
+
+    /// A number that a client cannot guess. Each call gives another.
+    fn random(&self) -> u64;
 
     /// The cluster's partitions; `None` while there is no ring.
     fn partitions(&self) -> Option<Partitions>;
@@ -50,7 +53,7 @@ pub(super) trait SessionNode {
 }
 
 /// The state that a session's requests share for sending commands.
-pub(super) struct RequestContext<N> {
+pub struct RequestContext<N> {
     /// The node that receives the commands.
     pub node: N,
     /// The work in flight.
@@ -66,7 +69,7 @@ pub(super) struct RequestContext<N> {
 }
 
 /// Sends the commands of one request.
-pub(super) struct NodeRequests<'a> {
+pub struct NodeRequests<'a> {
     /// The work in flight.
     pub flow: &'a mut FlowControl,
     pub watches: &'a mut Watches,
@@ -80,12 +83,12 @@ pub(super) struct NodeRequests<'a> {
 
 impl<N: SessionNode> RequestContext<N> {
     /// Starts with no commands in flight to `node`.
-    pub(super) fn new(node: N, namespace: Namespace, limits: Limits) -> Self {
+    pub fn new(node: N, namespace: Namespace, limits: Limits) -> Self {
         let command = Command { namespace, quorum: Quorum::default(), action: NOTHING };
         Self {
+            order: KeyOrder::new(node.random()),
             node,
             flow: FlowControl::new(limits),
-            order: KeyOrder::new(),
             watches: Watches::default(),
             has_history: false,
             command,
@@ -93,12 +96,12 @@ impl<N: SessionNode> RequestContext<N> {
     }
 
     /// The selected database.
-    pub(super) fn database(&self) -> &Namespace {
+    pub fn database(&self) -> &Namespace {
         &self.command.namespace
     }
 
     /// Sends later commands to another database.
-    pub(super) fn select(&mut self, database: Namespace) {
+    pub fn select(&mut self, database: Namespace) {
         if self.command.namespace != database {
             self.watches.select(&self.command.namespace, &database);
             self.command.namespace = database;
@@ -107,7 +110,7 @@ impl<N: SessionNode> RequestContext<N> {
 
     /// The sender for request number `sequence`. `output_bytes` is the size of the unsent output.
     #[inline]
-    pub(super) fn for_request(&mut self, sequence: u64, output_bytes: usize) -> NodeRequests<'_> {
+    pub fn for_request(&mut self, sequence: u64, output_bytes: usize) -> NodeRequests<'_> {
         let Self { node, flow, order, watches, has_history, command } = self;
         NodeRequests {
             flow,
@@ -123,7 +126,7 @@ impl<N: SessionNode> RequestContext<N> {
 
     /// Records the response to the command with `tag`.
     #[inline]
-    pub(super) fn answered(&mut self, tag: Tag, answer: &StoreResult) {
+    pub fn answered(&mut self, tag: Tag, answer: &StoreResult) {
         let reads = tag.reads();
         self.flow.answered(reads != ReadKind::NoValue, answer_bytes(answer));
         self.order.end(tag);
@@ -133,12 +136,12 @@ impl<N: SessionNode> RequestContext<N> {
 impl NodeRequests<'_> {
     /// Sends one part of the request.
     #[inline]
-    pub(super) fn ask(&mut self, part: u32, action: Action) {
+    pub fn ask(&mut self, part: u32, action: Action) {
         self.ask_in(part, long_key::is_long(&action), action);
     }
 
     /// Sends a part whose key is already in stored form, without converting long keys.
-    pub(super) fn ask_as_kept(&mut self, part: u32, action: Action) {
+    pub fn ask_as_kept(&mut self, part: u32, action: Action) {
         self.ask_in(part, false, action);
     }
 
@@ -176,28 +179,28 @@ impl NodeRequests<'_> {
     }
 
     /// Whether `action` writes a key that has a write in flight. A request may name a key twice.
-    pub(super) fn writes_again(&self, action: &Action) -> bool {
+    pub fn writes_again(&self, action: &Action) -> bool {
         matches!(action, Action::Put { key, .. } | Action::Delete { key } if self.order.must_wait(key, KeyAccess::Write))
     }
 
     /// See [`SessionNode::is_finalized`].
-    pub(super) fn is_finalized(&self) -> bool {
+    pub fn is_finalized(&self) -> bool {
         self.node.is_finalized()
     }
 
     /// How often the number of partitions has changed.
-    pub(super) fn generation(&self) -> u32 {
+    pub fn generation(&self) -> u32 {
         self.node.generation()
     }
 
     /// The partitions and their generation, if that is no longer `known`.
-    pub(super) fn other_partitions(&self, known: u32) -> Option<(Partitions, u32)> {
+    pub fn other_partitions(&self, known: u32) -> Option<(Partitions, u32)> {
         let generation = Some(self.generation()).filter(|it| *it != known)?;
         Some((self.node.partitions()?, generation))
     }
 
     /// Whether there is room for another part after the first.
-    pub(super) fn has_room(&self) -> bool {
+    pub fn has_room(&self) -> bool {
         self.flow.has_room(self.output_bytes)
     }
 }

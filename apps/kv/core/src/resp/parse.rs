@@ -34,7 +34,7 @@ const SCAN_KEYS_MAX: u32 = 10_000;
 const SCAN_KEYS: u32 = 512;
 
 /// The context for parsing a request.
-pub(super) struct ParseContext<'a> {
+pub struct ParseContext<'a> {
     pub limits: &'a Limits,
     pub scripts: &'a Scripts,
     pub allows_flush: bool,
@@ -44,7 +44,7 @@ pub(super) struct ParseContext<'a> {
 }
 
 /// Why a request cannot start.
-pub(super) enum Obstacle {
+pub enum Obstacle {
     /// A client error.
     Refused(RequestRefusal),
     /// A key or value is too large, or the node is not ready.
@@ -76,7 +76,8 @@ impl From<CommandError> for Obstacle {
 }
 
 /// Parses `request` into a plan; `None` if the request does not involve the store.
-pub(super) fn parse(
+#[inline]
+pub fn parse(
     name: Name,
     request: &Request,
     terms: &ParseContext<'_>,
@@ -102,7 +103,7 @@ pub(super) fn parse(
         Name::Watch => gather(KeyOperation::Watch),
         Name::Scan => scan(request, terms)?,
         Name::Keys => search(KeySearch::matching(partitions(terms)?, request.kept(1))),
-        Name::Randomkey => search(KeySearch::any(partitions(terms)?)),
+        Name::Randomkey => search(KeySearch::any(partitions(terms)?, terms.node.random())),
         Name::Dbsize => {
             many(MultiCommandRequest::Sweep(Sweep::new(partitions(terms)?, SweepOperation::Count)))
         }
@@ -114,7 +115,7 @@ pub(super) fn parse(
 impl ParseContext<'_> {
     /// Parses a command that may be part of a transaction; `None` for any other.
     #[inline]
-    pub(super) fn op(&self, name: Name, request: &Request) -> Result<Option<Op>, CommandError> {
+    pub fn op(&self, name: Name, request: &Request) -> Result<Option<Op>, CommandError> {
         let scripts = self.scripts;
         let call = match name {
             Name::Eval | Name::EvalRo => {
@@ -145,7 +146,7 @@ impl ParseContext<'_> {
     }
 
     /// Parses a command of a transaction. An error that Redis would have too becomes its reply.
-    pub(super) fn queued_op(&self, name: Name, request: &Request) -> Result<Op, CommandError> {
+    pub fn queued_op(&self, name: Name, request: &Request) -> Result<Op, CommandError> {
         match self.op(name, request) {
             // Only UNWATCH is no op.
             Ok(op) => Ok(op.unwrap_or(Op::Say(Value::OK))),
@@ -188,7 +189,7 @@ impl ParseContext<'_> {
     }
 
     /// The program of `ops`, whose keys have `position`. One without keys may run anywhere.
-    pub(super) fn program(
+    pub fn program(
         &self,
         position: Option<u64>,
         ops: Vec<Op>,
@@ -208,7 +209,7 @@ impl ParseContext<'_> {
 }
 
 #[inline]
-pub(super) fn check_sizes(name: Name, request: &Request, limits: &Limits) -> Result<(), Failure> {
+pub fn check_sizes(name: Name, request: &Request, limits: &Limits) -> Result<(), Failure> {
     let keys = name.row().keys;
     keys.of(request).try_for_each(|at| limits.check_key(request.word(at)))?;
     match name {

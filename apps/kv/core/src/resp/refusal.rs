@@ -10,7 +10,7 @@ use crate::rejection::Rejection;
 
 /// Why a client's request is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-pub(super) enum RequestRefusal {
+pub enum RequestRefusal {
     #[error(transparent)]
     Front(#[from] Refusal),
     #[error(transparent)]
@@ -53,7 +53,7 @@ pub(super) enum RequestRefusal {
 
 impl RequestRefusal {
     /// The first word of the error, which programs read.
-    pub(super) fn code(&self) -> &'static str {
+    pub fn code(&self) -> &'static str {
         match self {
             Self::Front(refusal) => refusal.code(),
             Self::Command(error) => error.code(),
@@ -88,7 +88,7 @@ mod tests {
 
     #[test]
     fn the_readme_explains_the_code_of_every_failure() {
-        let readme = include_str!("../../README.md");
+        let readme = include_str!("../../../README.md");
         let may_have_happened = true;
         for failure in [
             Failure::QuorumNotMet { acked: 1, wanted: 2, may_have_happened },

@@ -10,11 +10,11 @@ use crate::app::Reply;
 use crate::redis::{Query, Value};
 
 /// A reply from the store, or a failure.
-pub(super) type StoreResult = Result<Reply, Failure>;
+pub type StoreResult = Result<Reply, Failure>;
 
 /// The format of the reply to a single command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ReplyFormat {
+pub enum ReplyFormat {
     /// `SET`: `OK`.
     Ok,
     /// `DEL` of one key: 1 if the key existed.
@@ -27,12 +27,8 @@ pub(super) enum ReplyFormat {
 
 impl ReplyFormat {
     /// Writes the reply.
-    pub(super) fn write(
-        self,
-        answer: &StoreResult,
-        wall: Wall,
-        writer: &mut Writer<'_>,
-    ) -> Outcome {
+    #[inline]
+    pub fn write(self, answer: &StoreResult, wall: Wall, writer: &mut Writer<'_>) -> Outcome {
         match (self, answer) {
             (Self::Ok, Ok(Reply::Done { .. })) => writer.simple("OK"),
             (Self::Existed, Ok(Reply::Done { existed, .. })) => writer.integer((*existed).into()),
@@ -60,13 +56,14 @@ impl ReplyFormat {
 }
 
 /// Writes a command's reply, which may be an error.
-pub(super) fn write_reply(reply: &Value, writer: &mut Writer<'_>) -> Outcome {
+pub fn write_reply(reply: &Value, writer: &mut Writer<'_>) -> Outcome {
     writer.value(reply);
     if matches!(reply, Value::Error(_)) { Outcome::Refused } else { Outcome::Done }
 }
 
 /// Writes a value, or null.
-pub(super) fn write_value(value: Option<&[u8]>, writer: &mut Writer<'_>) {
+#[inline]
+pub fn write_value(value: Option<&[u8]>, writer: &mut Writer<'_>) {
     match value {
         Some(value) => writer.bulk(value),
         None => writer.null(),
@@ -75,7 +72,7 @@ pub(super) fn write_value(value: Option<&[u8]>, writer: &mut Writer<'_>) {
 
 /// The bytes of the values or keys in an answer.
 #[inline]
-pub(super) fn answer_bytes(answer: &StoreResult) -> usize {
+pub fn answer_bytes(answer: &StoreResult) -> usize {
     match answer {
         Ok(Reply::Value(Some(found))) => found.value.len(),
         Ok(Reply::Keys(page)) => page.keys.iter().map(bytes::Bytes::len).sum(),

@@ -2,8 +2,8 @@
 //!
 //! They are kept in memory only. A client that gets `NOSCRIPT` sends the text again.
 
-use std::collections::{HashMap, VecDeque};
-use std::sync::{PoisonError, RwLock};
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::PoisonError;
 
 use bytes::Bytes;
 use peer_ring_fronts::Request;
@@ -17,24 +17,28 @@ const BYTES_MAX: usize = 16 << 20;
 const OVERHEAD_BYTES: usize = 256;
 
 #[derive(Default)]
-pub(super) struct Scripts(RwLock<Known>);
+#[expect(
+    clippy::disallowed_types,
+    reason = "the sessions of a front share it, and no actor has it"
+)]
+pub struct Scripts(std::sync::RwLock<Known>);
 
 #[derive(Default)]
 struct Known {
-    sources: HashMap<Vec<u8>, Bytes>,
+    sources: BTreeMap<Vec<u8>, Bytes>,
     oldest_first: VecDeque<Vec<u8>>,
     bytes: usize,
 }
 
 impl Scripts {
-    pub(super) fn find(&self, digest: &[u8]) -> Option<Bytes> {
+    pub fn find(&self, digest: &[u8]) -> Option<Bytes> {
         let known = self.0.read().unwrap_or_else(PoisonError::into_inner);
         known.sources.get(&digest.to_ascii_lowercase()).cloned()
     }
 
     /// Keeps a script, and returns its digest. The error is the reply that says why it is none.
     #[cfg(feature = "lua")]
-    pub(super) fn add(&self, source: &[u8]) -> Result<String, Value> {
+    pub fn add(&self, source: &[u8]) -> Result<String, Value> {
         let digest = crate::redis::script::digest(source);
         if self.find(digest.as_bytes()).is_none() {
             crate::redis::script::check(source)?;
@@ -45,12 +49,12 @@ impl Scripts {
 
     #[cfg(not(feature = "lua"))]
     #[expect(clippy::unused_self, reason = "with the feature, it keeps the script")]
-    pub(super) fn add(&self, _: &[u8]) -> Result<String, Value> {
+    pub fn add(&self, _: &[u8]) -> Result<String, Value> {
         Err(CommandError::NoLua.into())
     }
 
     /// The reply to `SCRIPT`.
-    pub(super) fn command(&self, request: &Request) -> Value {
+    pub fn command(&self, request: &Request) -> Value {
         let is_mode = |at| request.is(at, "ASYNC") || request.is(at, "SYNC");
         match (&request.word(1).to_ascii_uppercase()[..], request.count()) {
             (b"LOAD", 3) => {

@@ -24,7 +24,7 @@ const CLEARED_PARALLEL_MAX: u32 = 8;
 const DOUBTS_MAX: u32 = 16;
 
 /// `SCAN`: lists keys from a cursor, fetching one partition page at a time.
-pub(super) struct Scan {
+pub struct Scan {
     listing: Listing,
     pattern: Option<Bytes>,
     failure: Option<Failure>,
@@ -34,7 +34,7 @@ pub(super) struct Scan {
 }
 
 /// `DBSIZE` or `FLUSHALL`: every partition, several at once.
-pub(super) struct Sweep {
+pub struct Sweep {
     partitions: Partitions,
     generation: u32,
     what: SweepOperation,
@@ -48,7 +48,7 @@ pub(super) struct Sweep {
 
 /// The operation on each partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum SweepOperation {
+pub enum SweepOperation {
     /// Its keys are counted.
     Count,
     /// Its keys are deleted.
@@ -59,7 +59,7 @@ pub(super) enum SweepOperation {
 
 impl Scan {
     /// Scans about `keys` keys from `cursor`. The reply contains those that match `pattern`.
-    pub(super) fn new(
+    pub fn new(
         (partitions, generation): (Partitions, u32),
         cursor: Cursor,
         keys: u32,
@@ -70,12 +70,12 @@ impl Scan {
     }
 
     /// See [`Listing::only`].
-    pub(super) fn only(self, kind: Option<Kind>) -> Self {
+    pub fn only(self, kind: Option<Kind>) -> Self {
         Self { listing: self.listing.only(kind), ..self }
     }
 
     /// Requests the next page, if one is needed.
-    pub(super) fn ask(&mut self, requests: &mut NodeRequests<'_>) {
+    pub fn ask(&mut self, requests: &mut NodeRequests<'_>) {
         match self.listing.next() {
             Some(action) => requests.ask_as_kept(0, action),
             None => self.ended_under = Some(requests.generation()),
@@ -83,7 +83,7 @@ impl Scan {
     }
 
     /// Handles a page, and requests the next.
-    pub(super) fn answer(&mut self, answer: StoreResult, requests: &mut NodeRequests<'_>) {
+    pub fn answer(&mut self, answer: StoreResult, requests: &mut NodeRequests<'_>) {
         match answer {
             Ok(reply) => match self.listing.answer(reply) {
                 Some(bytes) => {
@@ -101,17 +101,17 @@ impl Scan {
     }
 
     /// Whether the reply is ready.
-    pub(super) fn is_done(&self) -> bool {
+    pub fn is_done(&self) -> bool {
         self.ended_under.is_some()
     }
 
     /// The bytes of the keys that it holds.
-    pub(super) fn held_bytes(&self) -> usize {
+    pub fn held_bytes(&self) -> usize {
         self.held_bytes
     }
 
     /// Writes the reply: the next cursor and the keys.
-    pub(super) fn write(self, writer: &mut Writer<'_>) -> Outcome {
+    pub fn write(self, writer: &mut Writer<'_>) -> Outcome {
         if let Some(failure) = &self.failure {
             return fail(failure, writer);
         }
@@ -125,7 +125,7 @@ impl Scan {
 }
 
 /// Writes a `SCAN` reply. Cursor zero marks the end.
-pub(super) fn write_page(next: Option<Cursor>, keys: &[Bytes], writer: &mut Writer<'_>) {
+pub fn write_page(next: Option<Cursor>, keys: &[Bytes], writer: &mut Writer<'_>) {
     writer.array(2);
     writer.bulk(next.map_or(0, Cursor::number).to_string().as_bytes());
     writer.array(keys.len());
@@ -136,7 +136,7 @@ pub(super) fn write_page(next: Option<Cursor>, keys: &[Bytes], writer: &mut Writ
 
 impl Sweep {
     /// Every partition, from the first one on.
-    pub(super) fn new((partitions, generation): (Partitions, u32), what: SweepOperation) -> Self {
+    pub fn new((partitions, generation): (Partitions, u32), what: SweepOperation) -> Self {
         Self {
             partitions,
             generation,
@@ -150,7 +150,7 @@ impl Sweep {
     }
 
     /// Sends commands to as many partitions as may be in flight.
-    pub(super) fn ask(&mut self, requests: &mut NodeRequests<'_>) {
+    pub fn ask(&mut self, requests: &mut NodeRequests<'_>) {
         let most =
             if self.what == SweepOperation::Count { PARALLEL_MAX } else { CLEARED_PARALLEL_MAX };
         while self.has_more()
@@ -163,12 +163,7 @@ impl Sweep {
     }
 
     /// Handles a partition's response, and sends more commands.
-    pub(super) fn answer(
-        &mut self,
-        partition: u32,
-        answer: StoreResult,
-        requests: &mut NodeRequests<'_>,
-    ) {
+    pub fn answer(&mut self, partition: u32, answer: StoreResult, requests: &mut NodeRequests<'_>) {
         self.under_way -= 1;
         match answer {
             Ok(Reply::Count(count)) => {
@@ -194,17 +189,17 @@ impl Sweep {
     }
 
     /// Whether commands remain to be sent.
-    pub(super) fn has_more(&self) -> bool {
+    pub fn has_more(&self) -> bool {
         self.next < self.partitions.count() && self.failure.is_none()
     }
 
     /// Whether the reply is ready.
-    pub(super) fn is_done(&self) -> bool {
+    pub fn is_done(&self) -> bool {
         self.under_way == 0 && !self.has_more()
     }
 
     /// Writes the reply.
-    pub(super) fn write(&self, writer: &mut Writer<'_>) -> Outcome {
+    pub fn write(&self, writer: &mut Writer<'_>) -> Outcome {
         match (&self.failure, self.what) {
             (Some(failure), _) => return fail(failure, writer),
             (None, SweepOperation::Count) => {

@@ -6,11 +6,11 @@
 /// for the part. The request number wraps around, which is safe because far fewer requests are in
 /// flight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Tag(pub u64);
+pub struct Tag(pub u64);
 
 /// What a command reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ReadKind {
+pub enum ReadKind {
     /// No value: its answer is small.
     NoValue,
     /// The value of one key.
@@ -22,7 +22,7 @@ pub(super) enum ReadKind {
 }
 
 /// The maximum number of parts per request.
-pub(super) const PARTS_MAX: u32 = 1 << PART_BITS;
+pub const PARTS_MAX: u32 = 1 << PART_BITS;
 
 const PART_BITS: u32 = 22;
 const KEY_BIT: u64 = 1 << PART_BITS;
@@ -33,7 +33,7 @@ const SEQUENCE_MASK: u64 = u64::MAX >> SEQUENCE_SHIFT;
 impl Tag {
     /// Part `part` of request number `sequence`.
     #[inline]
-    pub(super) fn new(sequence: u64, part: u32, reads: ReadKind) -> Self {
+    pub fn new(sequence: u64, part: u32, reads: ReadKind) -> Self {
         assert!(part < PARTS_MAX, "arguments are bounded at the door");
         let reads = match reads {
             ReadKind::NoValue => 0,
@@ -46,18 +46,19 @@ impl Tag {
 
     /// The request number, relative to request number `first`.
     #[inline]
-    pub(super) fn requests_after(self, first: u64) -> u64 {
+    pub fn requests_after(self, first: u64) -> u64 {
         (self.0 >> SEQUENCE_SHIFT).wrapping_sub(first) & SEQUENCE_MASK
     }
 
     /// The part number.
-    pub(super) fn part(self) -> u32 {
+    #[inline]
+    pub fn part(self) -> u32 {
         u32::try_from(self.0 % u64::from(PARTS_MAX)).expect("less than PARTS_MAX")
     }
 
     /// The kind of read.
     #[inline]
-    pub(super) fn reads(self) -> ReadKind {
+    pub fn reads(self) -> ReadKind {
         if self.0 & KEY_BIT != 0 {
             return if self.0 & KEYS_BIT != 0 { ReadKind::LongKey } else { ReadKind::Key };
         }

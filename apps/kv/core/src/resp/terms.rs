@@ -4,7 +4,7 @@ use crate::level::Level;
 use crate::namespace::{Namespace, Namespaces, Settings};
 
 #[derive(Clone, Copy)]
-pub(super) struct NamespaceTerms {
+pub struct NamespaceTerms {
     pub settings: Settings,
     /// Whether the namespace does without a majority.
     pub is_weak: bool,

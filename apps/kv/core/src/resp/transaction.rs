@@ -16,7 +16,7 @@ const QUEUED_OVERHEAD_BYTES: usize = size_of::<(Queued, Request)>();
 
 /// An open transaction.
 #[derive(Debug, Default)]
-pub(super) struct Transaction {
+pub struct Transaction {
     queued: Vec<(Queued, Request)>,
     bytes: usize,
     /// Whether a command was rejected, so that none will run.
@@ -25,7 +25,7 @@ pub(super) struct Transaction {
 
 /// A command in a transaction.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Queued {
+pub enum Queued {
     Own(Name),
     /// By its index among those of all modules.
     OfModule(usize),
@@ -33,7 +33,7 @@ pub(super) enum Queued {
 
 /// The keys that a client watches.
 #[derive(Debug, Default)]
-pub(super) struct Watches {
+pub struct Watches {
     watched: Vec<Watched>,
     bytes: usize,
     /// Whether the state of some key is unknown, so that it must count as changed.
@@ -47,7 +47,7 @@ pub(super) struct Watches {
 impl Transaction {
     /// Whether this command runs at once, even in a transaction.
     #[inline]
-    pub(super) fn is_control(name: Name) -> bool {
+    pub fn is_control(name: Name) -> bool {
         matches!(
             name,
             Name::Multi | Name::Exec | Name::Discard | Name::Watch | Name::Reset | Name::Quit
@@ -58,7 +58,7 @@ impl Transaction {
     ///
     /// # Errors
     /// The transaction would have more than `bytes_max` bytes.
-    pub(super) fn queue(
+    pub fn queue(
         &mut self,
         command: Queued,
         request: Request,
@@ -73,11 +73,11 @@ impl Transaction {
         if fits { Ok(()) } else { Err(RequestRefusal::TransactionTooLarge { bytes_max }) }
     }
 
-    pub(super) fn abort(&mut self) {
+    pub fn abort(&mut self) {
         *self = Self { is_aborted: true, ..Self::default() };
     }
 
-    pub(super) fn bytes(&self) -> usize {
+    pub fn bytes(&self) -> usize {
         self.bytes
     }
 
@@ -85,14 +85,14 @@ impl Transaction {
     ///
     /// # Errors
     /// It was aborted.
-    pub(super) fn into_commands(self) -> Result<Vec<(Queued, Request)>, RequestRefusal> {
+    pub fn into_commands(self) -> Result<Vec<(Queued, Request)>, RequestRefusal> {
         if self.is_aborted { Err(RequestRefusal::TransactionAborted) } else { Ok(self.queued) }
     }
 }
 
 impl Watches {
     /// Checks that `more` keys may be watched.
-    pub(super) fn check_room(&self, more: usize) -> Result<(), RequestRefusal> {
+    pub fn check_room(&self, more: usize) -> Result<(), RequestRefusal> {
         let fits = self.watched.len() + more <= WATCHED_KEYS_MAX;
         if fits {
             Ok(())
@@ -101,34 +101,34 @@ impl Watches {
         }
     }
 
-    pub(super) fn add(&mut self, key: &[u8], state: WatchedState) {
+    pub fn add(&mut self, key: &[u8], state: WatchedState) {
         self.is_scattered |= self.left.is_some();
         self.bytes += key.len();
         self.watched.push(Watched { key: Bytes::copy_from_slice(key), state });
     }
 
-    pub(super) fn spoil(&mut self) {
+    pub fn spoil(&mut self) {
         self.is_spoilt = true;
     }
 
     /// Notes that the client goes `from` one database `to` another.
-    pub(super) fn select(&mut self, from: &Namespace, to: &Namespace) {
+    pub fn select(&mut self, from: &Namespace, to: &Namespace) {
         let first = self.left.take().or_else(|| (!self.watched.is_empty()).then(|| from.clone()));
         self.left = first.filter(|first| first != to);
     }
 
     /// Checks that all keys are in the selected database. A change cannot look at another.
-    pub(super) fn check_database(&self) -> Result<(), RequestRefusal> {
+    pub fn check_database(&self) -> Result<(), RequestRefusal> {
         let is_elsewhere = self.left.is_some() || self.is_scattered;
         if is_elsewhere { Err(RequestRefusal::WatchedElsewhere) } else { Ok(()) }
     }
 
-    pub(super) fn bytes(&self) -> usize {
+    pub fn bytes(&self) -> usize {
         self.bytes
     }
 
     /// Ends all watches, and returns them; `None` if a key counts as changed.
-    pub(super) fn take(&mut self) -> Option<Vec<Watched>> {
+    pub fn take(&mut self) -> Option<Vec<Watched>> {
         let Self { watched, is_spoilt, .. } = std::mem::take(self);
         (!is_spoilt).then_some(watched)
     }

@@ -10,6 +10,11 @@ use peer_ring_fronts::Request;
 use peer_ring_fronts::redis::tracking::write_changed;
 use peer_ring_fronts::resp::arguments::Arguments;
 use peer_ring_fronts::resp::failure::fail;
+use peer_ring_kv_core::resp::job::Job;
+use peer_ring_kv_core::resp::node::SessionNode;
+use peer_ring_kv_core::resp::parse::{Obstacle, check_sizes};
+use peer_ring_kv_core::resp::refusal::RequestRefusal;
+use peer_ring_kv_core::resp::reply_format::{ReplyFormat, StoreResult, write_reply};
 
 use super::{NextAction, QueuedRequest, Session};
 use crate::app::{Action, Publishing, Reply};
@@ -17,11 +22,6 @@ use crate::redis::command::Name;
 use crate::redis::{Op, Program, Value, Words, position};
 use crate::rejection::Rejection;
 use crate::resp::attempts::Attempts;
-use crate::resp::job::Job;
-use crate::resp::node::SessionNode;
-use crate::resp::parse::{Obstacle, check_sizes};
-use crate::resp::refusal::RequestRefusal;
-use crate::resp::reply_format::{ReplyFormat, StoreResult, write_reply};
 
 /// The most commands in a run, and the most bytes of their requests.
 const COMMANDS_MAX: usize = 64;

@@ -6,6 +6,10 @@ use peer_ring_fronts::class::Outcome;
 use peer_ring_fronts::redis::tracking::write_changed;
 use peer_ring_fronts::resp::failure::fail;
 use peer_ring_fronts::{Request, Writer};
+use peer_ring_kv_core::resp::node::SessionNode;
+use peer_ring_kv_core::resp::parse::{Obstacle, check_sizes};
+use peer_ring_kv_core::resp::refusal::RequestRefusal;
+use peer_ring_kv_core::resp::reply_format::write_reply;
 
 use super::{NextAction, Session, Work};
 use crate::client::KvClient;
@@ -14,10 +18,6 @@ use crate::redis::Value;
 use crate::redis::command::{KeyPositions, Name};
 use crate::rejection::{Rejection, Unserved};
 use crate::resp::levels::{self, Caller, LevelRequest, Trouble};
-use crate::resp::node::SessionNode;
-use crate::resp::parse::{Obstacle, check_sizes};
-use crate::resp::refusal::RequestRefusal;
-use crate::resp::reply_format::write_reply;
 
 impl<N: SessionNode> Session<N> {
     /// Whether [`Session::start_on_level`] is to start this command.

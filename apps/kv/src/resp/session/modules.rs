@@ -4,11 +4,11 @@ use peer_ring_fronts::class::Outcome;
 use peer_ring_fronts::redis::front::ModuleCommand;
 use peer_ring_fronts::resp::refusal::Refusal;
 use peer_ring_fronts::{Deferred, Request};
+use peer_ring_kv_core::resp::node::SessionNode;
+use peer_ring_kv_core::resp::refusal::RequestRefusal;
+use peer_ring_kv_core::resp::transaction::Queued;
 
 use super::{NextAction, Session};
-use crate::resp::node::SessionNode;
-use crate::resp::refusal::RequestRefusal;
-use crate::resp::transaction::Queued;
 
 impl<N: SessionNode> Session<N> {
     /// Starts the module's command with the index `at`.

@@ -2,16 +2,16 @@
 
 use peer_ring_fronts::class::{Class, Outcome};
 use peer_ring_fronts::{Deferred, Request};
+use peer_ring_kv_core::resp::exec::Exec;
+use peer_ring_kv_core::resp::job::{MultiCommandRequest, RequestPlan};
+use peer_ring_kv_core::resp::node::SessionNode;
+use peer_ring_kv_core::resp::parse::{Obstacle, check_sizes};
+use peer_ring_kv_core::resp::refusal::RequestRefusal;
+use peer_ring_kv_core::resp::transaction::{Queued, Transaction};
 
 use super::Session;
 use crate::redis::Op;
 use crate::redis::command::{KeyPositions, Name};
-use crate::resp::exec::Exec;
-use crate::resp::job::{MultiCommandRequest, RequestPlan};
-use crate::resp::node::SessionNode;
-use crate::resp::parse::{Obstacle, check_sizes};
-use crate::resp::refusal::RequestRefusal;
-use crate::resp::transaction::{Queued, Transaction};
 
 impl<N: SessionNode> Session<N> {
     /// Runs `MULTI`, `EXEC`, `DISCARD` or `UNWATCH`.

@@ -11,16 +11,16 @@ use peer_ring_fronts::redis::hello::write_hello;
 use peer_ring_fronts::resp::arguments::Arguments;
 use peer_ring_fronts::resp::refusal::{Refusal, write_unknown_command};
 use peer_ring_fronts::{Request, TrackingMode, Writer};
+use peer_ring_kv_core::resp::job::Job;
+use peer_ring_kv_core::resp::node::SessionNode;
+use peer_ring_kv_core::resp::refusal::RequestRefusal;
+use peer_ring_kv_core::resp::transaction::Transaction;
 
 use super::{NextAction, QueuedRequest, Session, Work};
 use crate::redis::command::Name;
 use crate::redis::times::integer;
 use crate::resp::acl::write_acl;
-use crate::resp::job::Job;
-use crate::resp::node::SessionNode;
-use crate::resp::refusal::RequestRefusal;
 use crate::resp::settings::write_config;
-use crate::resp::transaction::Transaction;
 
 impl<N: SessionNode> Session<N> {
     /// Starts a request that does not involve the store.

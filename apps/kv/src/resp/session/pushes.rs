@@ -8,10 +8,10 @@ use peer_ring_fronts::resp::arguments::Arguments;
 use peer_ring_fronts::resp::connection_specs::has_subcommand;
 use peer_ring_fronts::resp::refusal::Refusal;
 use peer_ring_fronts::{Request, Tracking, TrackingMode};
+use peer_ring_kv_core::resp::node::SessionNode;
 
 use super::{NextAction, Session, Work};
 use crate::redis::command::{CommandSpec, KeyPositions, Name};
-use crate::resp::node::SessionNode;
 
 impl<N: SessionNode> Session<N> {
     /// Answers a request of a client that only listens, unless it is served as usual.

@@ -6,6 +6,7 @@ mod store;
 mod transaction;
 mod words;
 
+use std::hash::{BuildHasher, RandomState};
 use std::net::SocketAddr;
 
 use bytes::BytesMut;
@@ -39,6 +40,10 @@ impl SessionNode for Fake {
 
     fn wall(&self) -> Wall {
         Wall(NOW)
+    }
+
+    fn random(&self) -> u64 {
+        RandomState::new().hash_one(())
     }
 
     fn partitions(&self) -> Option<Partitions> {

@@ -9,7 +9,7 @@ use peer_ring_core::coordinator::Ask;
 use peer_ring_core::id::{AppId, CallerId, NodeId, NodeName};
 use peer_ring_core::key::Key;
 use peer_ring_core::membership::{Fact, Sighting};
-use peer_ring_kv::{Action, Command, Kv, Namespace, Quorum, Reply};
+use peer_ring_kv_core::{Action, Command, Kv, Namespace, Quorum, Reply};
 use peer_ring_proto::flight::{Recorder, RecordingHeader, record};
 
 use super::*;

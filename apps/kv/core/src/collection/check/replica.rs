@@ -41,8 +41,8 @@ pub fn damaged_keys(records: &BTreeMap<Vec<u8>, Vec<u8>>) -> BTreeMap<Vec<u8>, S
 }
 
 /// What is wrong with a collection that has no pages, and so is all in `head`.
-#[cfg(feature = "server")]
-pub(crate) fn damage_of_lone_head(head: &[u8]) -> Option<String> {
+#[doc(hidden)]
+pub fn damage_of_lone_head(head: &[u8]) -> Option<String> {
     let source = &Pages { records: &BTreeMap::new(), namespace: &Namespace::default() };
     Some(Stored { source, database: 0, key: &[], head }.check_all().err()?.to_string())
 }

@@ -11,7 +11,7 @@ use crate::redis::command::{KeyPositions, Name};
 use crate::redis::times::integer;
 
 /// The options of `XREAD` or `XREADGROUP`.
-pub(crate) struct Read {
+pub struct Read {
     /// The indices of the keys. As many ids follow.
     pub keys: Range<usize>,
     /// The index of the group's name. That of the consumer follows.
@@ -22,7 +22,7 @@ pub(crate) struct Read {
 }
 
 /// Whether the command may wait.
-pub(crate) fn may_block(name: Name) -> bool {
+pub fn may_block(name: Name) -> bool {
     use Name::{
         Blmove, Blmpop, Blpop, Brpop, Brpoplpush, Bzmpop, Bzpopmax, Bzpopmin, Xread, Xreadgroup,
     };
@@ -42,12 +42,12 @@ pub(crate) fn may_block(name: Name) -> bool {
 }
 
 /// Whether the command may wait, or can run on its keys one by one.
-pub(crate) fn takes_attempts(name: Name) -> bool {
+pub fn takes_attempts(name: Name) -> bool {
     may_block(name) || matches!(name, Name::Lmpop | Name::Zmpop)
 }
 
 /// How long the command waits; `None` if it does not. Zero is for ever.
-pub(crate) fn timeout(name: Name, words: &[Bytes]) -> Result<Option<Duration>> {
+pub fn timeout(name: Name, words: &[Bytes]) -> Result<Option<Duration>> {
     let word = match name {
         Name::Xread | Name::Xreadgroup => return Ok(Read::parse(name, words)?.timeout),
         Name::Blmpop | Name::Bzmpop => &words[1],
@@ -64,7 +64,7 @@ pub(crate) fn timeout(name: Name, words: &[Bytes]) -> Result<Option<Duration>> {
 }
 
 /// The command once for each of its keys; `None` if it needs them together.
-pub(crate) fn one_by_one(name: Name, whole: &Words) -> Option<Vec<Words>> {
+pub fn one_by_one(name: Name, whole: &Words) -> Option<Vec<Words>> {
     let Words { words, keys, .. } = whole;
     let (first, count) = (*keys.first()? as usize, keys.len());
     let (before, after) = (&words[..first], &words[first + count..]);

@@ -10,12 +10,12 @@ macro_rules! commands {
         $since:literal $group:ident $summary:literal $([$($flag:ident)*])?;)*) => {
         /// A command.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub(crate) enum Name {
+        pub enum Name {
             $(#[doc = $summary] $variant,)*
         }
 
         /// All commands, in the order of their names.
-        pub(crate) const ALL: &[Name] = &[$(Name::$variant,)*];
+        pub const ALL: &[Name] = &[$(Name::$variant,)*];
 
         pub(super) const ROWS: &[CommandSpec] = &[$(
             CommandSpec::new($name, $arity)

@@ -84,7 +84,12 @@ fn is_a_limit(cause: &mlua::Error) -> bool {
     }
 }
 
-#[cfg(all(feature = "scripts", unix))]
+#[cfg(all(feature = "cpu-limit", unix))]
+#[expect(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "the feature asks for a clock"
+)]
 mod cpu {
     use std::cell::Cell;
     use std::time::{Duration, Instant};
@@ -122,7 +127,7 @@ mod cpu {
     }
 }
 
-#[cfg(not(all(feature = "scripts", unix)))]
+#[cfg(not(all(feature = "cpu-limit", unix)))]
 mod cpu {
     #[derive(Default)]
     pub struct Meter;
