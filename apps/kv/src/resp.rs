@@ -17,8 +17,6 @@
 //! A command on keys of several tags runs as separate commands.
 
 #[cfg(feature = "server")]
-mod access;
-#[cfg(feature = "server")]
 mod acl;
 #[cfg(feature = "server")]
 mod attempts;

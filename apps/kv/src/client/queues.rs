@@ -42,7 +42,8 @@ use crate::queue::{
     Receipt, Refusal, SHARDS_MAX, Settings, Stats, Step, Task, Verdict, check_queue_name, ensure,
     shard_key,
 };
-use crate::redis::command::Name;
+use crate::redis::command::named;
+use crate::redis::row::Row;
 use crate::redis::{Op, Program, Value, Words};
 use crate::rejection::Rejection;
 use crate::waiters::{Waiters, may_pass};
@@ -107,22 +108,22 @@ impl KvClient {
     /// # Errors
     /// [`QueueError`] gives the cause. The same applies to the methods of [`Queue`].
     pub async fn queues(&self) -> Result<Vec<String>> {
-        let Value::Array(names) = self.in_directory(Name::Hkeys, &[]).await? else {
+        let Value::Array(names) = self.in_directory(named("hkeys"), &[]).await? else {
             return Err(unexpected());
         };
         Ok(names.into_iter().filter_map(text_of).collect())
     }
 
-    async fn in_directory(&self, name: Name, arguments: &[&str]) -> Result<Value> {
-        let words = [name.row().name, DIRECTORY].into_iter().chain(arguments.iter().copied());
+    async fn in_directory(&self, row: &'static Row, arguments: &[&str]) -> Result<Value> {
+        let words = [row.spec.name, DIRECTORY].into_iter().chain(arguments.iter().copied());
         let words =
-            Words::new(name, words.map(|word| Bytes::copy_from_slice(word.as_bytes())).collect());
+            Words::new(row, words.map(|word| Bytes::copy_from_slice(word.as_bytes())).collect());
         let (position, ops) = (Key::from(DIRECTORY).position(), vec![Op::Collection(words.into())]);
         let program =
             Program { position, watched: Vec::new(), ops, sizes: Sizes::default(), ttl_ms: None };
         let reply = self.ask_as_kept(Action::Redis(program.into()), self.deadline()).await;
         match reply
-            .map_err(|it| if name.row().class == Class::Read { it.without_effect() } else { it })?
+            .map_err(|it| if row.spec.class == Class::Read { it.without_effect() } else { it })?
         {
             Reply::Redis(Some(mut replies)) => match replies.pop() {
                 Some(Value::Error(why)) => {
@@ -150,7 +151,9 @@ impl Queue {
         check_queue_name("queue", &self.name)?;
         settings.check()?;
         self.check_not_in_cache()?;
-        self.client.in_directory(Name::Hsetnx, &[&self.name, &settings.shards.to_string()]).await?;
+        self.client
+            .in_directory(named("hsetnx"), &[&self.name, &settings.shards.to_string()])
+            .await?;
         let (shards, given) = (self.look_up().await?, settings.shards);
         ensure(shards == given, format_args!("shards cannot change from {shards} to {given}"))?;
         self.apply(shards, Task::Configure(settings)).await
@@ -167,7 +170,7 @@ impl Queue {
         let delete =
             |shard| async move { Ok(self.client.delete(shard_key(&self.name, shard)).await?) };
         all_or_partial(join_all((0..shards).map(delete)).await)?;
-        self.client.in_directory(Name::Hdel, &[&self.name]).await?;
+        self.client.in_directory(named("hdel"), &[&self.name]).await?;
         self.remembered().remove(&self.id());
         Ok(())
     }
@@ -434,7 +437,7 @@ impl Queue {
 
     async fn look_up(&self) -> Result<u16> {
         check_queue_name("queue", &self.name).or(Err(Refusal::NoQueue))?;
-        let found = text_of(self.client.in_directory(Name::Hget, &[&self.name]).await?);
+        let found = text_of(self.client.in_directory(named("hget"), &[&self.name]).await?);
         let shards =
             found.and_then(|it| it.parse().ok()).filter(|it| (1..=SHARDS_MAX).contains(it));
         match shards {

@@ -8,12 +8,14 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use peer_ring::{Failure, Handle};
+use peer_ring_fronts::KeyPositions;
 use peer_ring_kv_core::resp::parse::ParseContext;
 
 use crate::app::{Action, Command, Kv, Quorum, Reply};
 use crate::namespace::Namespace;
-use crate::redis::collections::blocking::{Read, one_by_one, takes_attempts, timeout};
-use crate::redis::command::Name;
+use crate::redis::collections::blocking::{Read, one_by_one, timeout};
+use crate::redis::command::named;
+use crate::redis::row::Row;
 use crate::redis::{CommandError, Op, Program, Shape, Value, Words, position};
 use crate::waiters::{Waiter, Waiters};
 
@@ -23,7 +25,7 @@ const PROBES_AFTER: Duration = Duration::from_millis(500);
 
 /// A request between its attempts.
 pub(super) struct Attempts {
-    pub name: Name,
+    pub row: &'static Row,
     /// How long it waits, if at all. Zero is for ever.
     pub timeout: Option<Duration>,
     namespace: Namespace,
@@ -37,20 +39,20 @@ pub(super) struct Attempts {
 impl Attempts {
     /// `None` if one change serves the command, or tells what is wrong with it.
     pub fn of(
-        name: Name,
+        row: &'static Row,
         words: &Words,
         namespace: &Namespace,
         terms: &ParseContext<'_>,
     ) -> Option<Self> {
-        let timeout = takes_attempts(name).then(|| timeout(name, &words.words).ok()).flatten()?;
+        let timeout = row.takes_attempts.then(|| timeout(row, &words.words).ok()).flatten()?;
         let is_needed = match position(words.keys()) {
             Ok(position) => position.is_some() && timeout.is_some(),
-            Err(_) => one_by_one(name, words).is_some(),
+            Err(_) => one_by_one(row, words).is_some(),
         };
         let blank =
             is_needed.then(|| terms.program(Some(0), Vec::new(), Vec::new()).ok()).flatten()?;
         Some(Self {
-            name,
+            row,
             timeout,
             namespace: namespace.clone(),
             whole: words.clone(),
@@ -63,7 +65,7 @@ impl Attempts {
     pub fn waiter(&self, waiters: &Arc<Waiters>) -> Waiter {
         let turn = match self.read() {
             Some(read) => read.group.map(|at| &self.whole.words[at][..]),
-            None => Some(self.name.row().group.as_str().as_bytes()),
+            None => Some(self.row.spec.group.as_str().as_bytes()),
         };
         waiters.enter(&self.namespace, self.whole.keys(), turn)
     }
@@ -76,7 +78,7 @@ impl Attempts {
     ) -> Result<Option<Value>, Failure> {
         self.fix_ids(handle).await?;
         let has_several_tags = position(self.whole.keys()).is_err();
-        let parts = has_several_tags.then(|| one_by_one(self.name, &self.whole)).flatten();
+        let parts = has_several_tags.then(|| one_by_one(self.row, &self.whole)).flatten();
         let (mut streams, mut trouble) = (Vec::new(), None);
         let probes = self.answered_at.elapsed() > PROBES_AFTER
             || waiter.is_some_and(|it| it.was_polled_since(self.answered_at));
@@ -107,8 +109,8 @@ impl Attempts {
         part: Words,
         probes: bool,
     ) -> Result<Value, Failure> {
-        if let Some(key) = part.keys().next().filter(|_| probes && self.name != Name::Xread) {
-            self.ask(handle, Words::new(Name::Llen, vec!["LLEN".into(), key.clone()])).await?;
+        if let Some(key) = part.keys().next().filter(|_| probes && self.row.writes()) {
+            self.ask(handle, Words::new(named("llen"), vec!["LLEN".into(), key.clone()])).await?;
         }
         self.ask(handle, part).await
     }
@@ -124,7 +126,7 @@ impl Attempts {
             if self.whole.words[id] == "$" {
                 let mut last = ["XREVRANGE", "", "+", "-", "COUNT", "1"].map(Bytes::from);
                 last[1] = self.whole.words[key].clone();
-                let entries = self.ask(handle, Words::new(Name::Xrevrange, last.into())).await?;
+                let entries = self.ask(handle, Words::new(named("xrevrange"), last.into())).await?;
                 self.whole.words[id] = first_string(entries).unwrap_or_else(|| "0".into());
             }
         }
@@ -152,8 +154,8 @@ impl Attempts {
     }
 
     fn read(&self) -> Option<Read> {
-        matches!(self.name, Name::Xread | Name::Xreadgroup)
-            .then(|| Read::parse(self.name, &self.whole.words).ok())?
+        (self.row.spec.keys == KeyPositions::Streams)
+            .then(|| Read::parse(self.row, &self.whole.words).ok())?
     }
 }
 

@@ -86,9 +86,9 @@ impl session::Session for Session<SessionPort> {
         match work {
             Work::Info(request) => self.serve_info(&request).await,
             Work::Track(tracking) => self.track(*tracking).await,
-            Work::OnLevel(name, request) => {
+            Work::OnLevel(row, request) => {
                 let (client, since) = (KvClient::new(self.node().handle.clone()), Instant::now());
-                Box::pin(self.serve(client, name, *request)).await;
+                Box::pin(self.serve(client, row, *request)).await;
                 return since.elapsed() >= SLOW_REQUEST;
             }
         }
@@ -126,7 +126,7 @@ impl session::Session for Session<SessionPort> {
                 }
             }
             connection.session.end_attempts(
-                attempts.name,
+                attempts.row,
                 &result.map(|it| it.unwrap_or(Value::NullArray)),
                 took,
             );

@@ -7,7 +7,7 @@ use peer_ring_kv_core::resp::terms::NamespaceTerms;
 
 use super::pace::Pace;
 use crate::namespace::{Namespace, Namespaces};
-use crate::redis::command::ALL;
+use crate::redis::command::ROWS;
 
 /// The store's part of a Redis front.
 pub(crate) struct StoreFront {
@@ -36,5 +36,5 @@ impl StoreFront {
 
 /// The store's commands, for a front of `namespace`.
 pub(crate) fn commands(namespace: Namespace) -> AppCommands {
-    AppCommands { namespace, specs: ALL.iter().map(|name| *name.row()).collect() }
+    AppCommands { namespace, specs: ROWS.iter().map(|row| row.spec).collect() }
 }

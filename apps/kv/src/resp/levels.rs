@@ -13,7 +13,6 @@ use crate::app::Found;
 use crate::causal::Token;
 use crate::client::{KvClient, Session};
 use crate::level::Level;
-use crate::redis::command::Name;
 use crate::redis::times::integer;
 use crate::redis::{KeyOp, Op, Query, SetOp, Value};
 use crate::rejection::{Rejection, Unserved};
@@ -73,17 +72,13 @@ pub(super) fn session(session: &mut Session, request: &Request) -> Result<Value,
     Ok(Value::OK)
 }
 
-/// Parses `SIBLINGS` or `RESOLVE`; `None` for any other command.
-pub(super) fn parse(name: Name, request: &Request) -> Result<Option<LevelRequest>, RequestRefusal> {
-    Ok(match name {
-        Name::Siblings => Some(LevelRequest::Siblings(request.kept(1))),
-        Name::Resolve if request.count() > 4 => return Err(Refusal::Syntax.into()),
-        Name::Resolve => {
-            let (key, context, value) = (request.kept(1), request.kept(2), request.bytes(3));
-            Some(LevelRequest::Resolve { key, context, value })
-        }
-        _ => None,
-    })
+/// Parses `RESOLVE`.
+pub(super) fn resolve(request: &Request) -> Result<LevelRequest, Refusal> {
+    if request.count() > 4 {
+        return Err(Refusal::Syntax);
+    }
+    let (key, context, value) = (request.kept(1), request.kept(2), request.bytes(3));
+    Ok(LevelRequest::Resolve { key, context, value })
 }
 
 /// One connection's way to the store.

@@ -31,7 +31,7 @@ use peer_ring_fronts::resp::failure::fail;
 use peer_ring_fronts::resp::other_protocols::is_http;
 use peer_ring_fronts::resp::refusal::Refusal;
 use peer_ring_fronts::resp::spec::Need;
-use peer_ring_fronts::{Request, Tracking, TrackingMode, Writer};
+use peer_ring_fronts::{CommandSpec, KeyPositions, Request, Tracking, TrackingMode, Writer};
 use peer_ring_kv_core::resp::job::{Job, RequestPlan};
 use peer_ring_kv_core::resp::key_order::KeyAccess;
 use peer_ring_kv_core::resp::node::{RequestContext, SessionNode};
@@ -42,13 +42,13 @@ use peer_ring_kv_core::resp::tag::{ReadKind, Tag};
 use peer_ring_kv_core::resp::terms::NamespaceTerms;
 use peer_ring_kv_core::resp::transaction::Transaction;
 
-use super::access::needed;
 use super::attempts::Attempts;
 use super::front::StoreFront;
 use super::levels::LevelRequest;
 use crate::app::Reply;
 use crate::long_key;
-use crate::redis::command::{ALL, CommandSpec, KeyPositions, Name};
+use crate::redis::command::{ROWS, find};
+use crate::redis::row::{Handler, PlannedCommand, Row, SessionCommand};
 use crate::rejection::Rejection;
 use collections::Run;
 
@@ -90,7 +90,7 @@ pub(super) enum Work {
     /// Collect the node's information and pass it to [`Session::write_info`].
     Info(Request),
     /// Pass this request to [`Session::serve`].
-    OnLevel(Name, Box<LevelRequest>),
+    OnLevel(&'static Row, Box<LevelRequest>),
     /// Pass this to [`Session::track`].
     Track(Box<Tracking>),
 }
@@ -165,12 +165,12 @@ impl<N: SessionNode> Session<N> {
     }
 
     fn dispatch(&mut self, request: Request) -> NextAction {
-        let name = Name::find(request.name());
-        let is_of_collections = name.is_some_and(|name| name.row().group.is_of_collections());
-        if !is_of_collections {
+        let row = find(request.name());
+        let travels_as_words = row.is_some_and(Row::travels_as_words);
+        if !travels_as_words {
             self.send_run();
         }
-        let Some(name) = name else {
+        let Some(row) = row else {
             if let Some(at) = self.state.front.find_in_modules(request.name()) {
                 return self.start_in_module(at, request);
             }
@@ -180,67 +180,65 @@ impl<N: SessionNode> Session<N> {
             self.refuse_unknown(&request);
             return NextAction::Go;
         };
-        self.state.client.asks(name as usize, self.state.now);
-        if !name.takes(request.count()) {
-            if name == Name::Exec {
+        self.state.client.asks(row.index, self.state.now);
+        if !row.spec.takes(request.count()) {
+            if matches!(row.handler, Handler::Session(SessionCommand::Exec)) {
                 // The client assumes that its transaction has ended.
                 self.transaction = None;
                 self.asking.watches.take();
-                self.refuse(name as usize, &RequestRefusal::ExecArity);
+                self.refuse(row.index, &RequestRefusal::ExecArity);
             } else {
-                self.refuse(
-                    name as usize,
-                    &Refusal::WrongArity { command: name.row().name }.into(),
-                );
+                self.refuse(row.index, &Refusal::WrongArity { command: row.spec.name }.into());
             }
             return NextAction::Go;
         }
-        if self.state.only_listens() && self.answer_listener(name, &request) {
+        if self.state.only_listens() && self.answer_listener(row, &request) {
             return NextAction::Go;
         }
-        if self.transaction.is_some() && !Transaction::is_control(name) {
-            self.queue_for_exec(name, request);
+        if self.transaction.is_some() && !row.is_never_queued {
+            self.queue_for_exec(row, request);
             return NextAction::Go;
         }
-        if is_of_collections && !self.is_on_level(name) {
-            return self.start_on_collection(name, request);
+        if travels_as_words && !self.is_on_level(row) {
+            return self.start_on_collection(row, request);
         }
-        if !self.queue.is_empty() && self.must_wait(name, &request) {
+        if !self.queue.is_empty() && self.must_wait(row, &request) {
             return NextAction::Wait(request);
         }
-        let need = needed(name, &request);
-        if let Err(refusal) = self.state.access.check(name.row(), need) {
-            self.refuse(name as usize, &refusal.into());
+        let need = row.need(&request);
+        if let Err(refusal) = self.state.access.check(&row.spec, need) {
+            self.refuse(row.index, &refusal.into());
             return NextAction::Go;
         }
-        if self.namespace.is_closed && name.row().class != Class::Local {
-            self.refuse(name as usize, &RequestRefusal::Rejected(Rejection::NoNamespace));
+        if self.namespace.is_closed && row.spec.class != Class::Local {
+            self.refuse(row.index, &RequestRefusal::Rejected(Rejection::NoNamespace));
             return NextAction::Go;
         }
-        if self.is_on_level(name) {
-            return self.start_on_level(name, request);
+        if self.is_on_level(row) {
+            return self.start_on_level(row, request);
         }
-        if name == Name::Watch && !self.may_watch(&request) {
+        if matches!(row.handler, Handler::Plan(PlannedCommand::Watch))
+            && !self.may_watch(row, &request)
+        {
             return NextAction::Go;
         }
-        self.track_keys(name, &request);
-        self.note_caching(name, &request);
-        let parsed = parse(name, &request, &self.terms());
+        self.track_keys(row, &request);
+        let parsed = parse(row, &request, &self.terms());
         if need == Need::Operate && parsed.is_ok() {
-            self.state.access.log_operation(name.row(), &request);
+            self.state.access.log_operation(&row.spec, &request);
         }
         match parsed {
-            Ok(Some(plan)) => self.begin(name, request.frame_bytes(), plan),
-            Ok(None) => return self.start_local(name, request),
-            Err(obstacle) => self.write_obstacle(name, obstacle),
+            Ok(Some(plan)) => self.begin(row, request.frame_bytes(), plan),
+            Ok(None) => return self.start_local(row, request),
+            Err(obstacle) => self.write_obstacle(row, obstacle),
         }
         NextAction::Go
     }
 
     /// Checks that the client may run a request.
     #[inline]
-    fn check_access(&self, name: Name, request: &Request) -> Result<(), RequestRefusal> {
-        Ok(self.state.access.check(name.row(), needed(name, request))?)
+    fn check_access(&self, row: &'static Row, request: &Request) -> Result<(), RequestRefusal> {
+        Ok(self.state.access.check(&row.spec, row.need(request))?)
     }
 
     fn terms(&self) -> ParseContext<'_> {
@@ -254,12 +252,12 @@ impl<N: SessionNode> Session<N> {
         }
     }
 
-    fn write_obstacle(&mut self, name: Name, obstacle: Obstacle) {
+    fn write_obstacle(&mut self, row: &'static Row, obstacle: Obstacle) {
         match obstacle {
-            Obstacle::Refused(refusal) => self.refuse(name as usize, &refusal),
+            Obstacle::Refused(refusal) => self.refuse(row.index, &refusal),
             Obstacle::Failed(failure) => {
                 self.transaction.iter_mut().for_each(Transaction::abort);
-                self.write_now(name as usize, |writer| fail(&failure, writer));
+                self.write_now(row.index, |writer| fail(&failure, writer));
             }
         }
     }
@@ -310,12 +308,12 @@ impl<N: SessionNode> Session<N> {
         }
     }
 
-    fn begin(&mut self, name: Name, request_bytes: usize, plan: RequestPlan) {
+    fn begin(&mut self, row: &'static Row, request_bytes: usize, plan: RequestPlan) {
         let sequence = self.first.wrapping_add(self.queue.len() as u64);
         let mut requests = self.asking.for_request(sequence, self.state.output.len());
         let job = match plan {
             RequestPlan::Known(reply) => {
-                return self.write_now(name as usize, |writer| write_reply(&reply, writer));
+                return self.write_now(row.index, |writer| write_reply(&reply, writer));
             }
             RequestPlan::Single(format, action) => {
                 requests.ask(0, action);
@@ -330,7 +328,7 @@ impl<N: SessionNode> Session<N> {
         self.asking.flow.begin(request_bytes);
         let is_done = job.is_done();
         let since = self.state.now;
-        self.queue.push_back(QueuedRequest { command: name as usize, since, request_bytes, job });
+        self.queue.push_back(QueuedRequest { command: row.index, since, request_bytes, job });
         if is_done {
             self.write_known();
         }
@@ -338,27 +336,15 @@ impl<N: SessionNode> Session<N> {
 
     /// Whether some of the requests in the queue must be answered before this one begins.
     #[inline]
-    fn must_wait(&self, name: Name, request: &Request) -> bool {
-        let (order, CommandSpec { class, keys, .. }) = (&self.asking.order, *name.row());
+    fn must_wait(&self, row: &'static Row, request: &Request) -> bool {
+        let (order, CommandSpec { class, keys, .. }) = (&self.asking.order, row.spec);
         // A script counts as a write while it runs, even if it only reads.
         let writes = class == Class::Write || keys == KeyPositions::Counted;
         let access = if writes { KeyAccess::Write } else { KeyAccess::Read };
         match (class, keys) {
             // A command that changes the session or every key waits for all earlier requests.
             (Class::Write, KeyPositions::None) => true,
-            (Class::Local, _) => {
-                matches!(
-                    name,
-                    Name::Hello
-                        | Name::Reset
-                        | Name::Quit
-                        | Name::Info
-                        | Name::Select
-                        | Name::Exec
-                        | Name::Discard
-                        | Name::Unwatch
-                )
-            }
+            (Class::Local, _) => row.is_barrier,
             (Class::Read, KeyPositions::None) | (Class::Sweep, _) => order.has_writes(),
             (Class::Read | Class::Write, _) => {
                 keys.of(request).any(|at| order.must_wait(request.word(at), access))
@@ -402,5 +388,5 @@ impl<N: SessionNode> Session<N> {
 
 /// Whether the command with this metrics index is a read.
 fn is_read(command: usize) -> bool {
-    ALL.get(command).is_some_and(|name| name.row().class == Class::Read)
+    ROWS.get(command).is_some_and(|row| row.spec.class == Class::Read)
 }

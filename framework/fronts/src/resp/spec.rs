@@ -230,12 +230,6 @@ impl CommandGroup {
             Self::Module => "module",
         }
     }
-
-    /// Whether its commands are about collections.
-    #[inline]
-    pub fn is_of_collections(self) -> bool {
-        matches!(self, Self::List | Self::Hash | Self::Set | Self::SortedSet | Self::Stream)
-    }
 }
 
 /// The indices of the keys of `XREAD` or `XREADGROUP`, if the request is valid.

@@ -17,8 +17,7 @@ use crate::namespace::Namespace;
 const EVENTS_MAX: usize = 16;
 
 /// Logs the writes of one command, if their namespace has a history.
-#[doc(hidden)]
-pub struct Log {
+pub(crate) struct Log {
     history: Option<History>,
     /// How many more bytes of values it keeps.
     room: usize,

@@ -32,7 +32,12 @@ pub struct TimerPass {
 
 impl TimerPass {
     /// Does one step. Returns the next; `None` after the last, and itself if this owner knows of no history yet.
-    pub fn step(self, records: &mut Records<'_>, namespace: &Namespace, log: &Log) -> Option<Self> {
+    pub(crate) fn step(
+        self,
+        records: &mut Records<'_>,
+        namespace: &Namespace,
+        log: &Log,
+    ) -> Option<Self> {
         if !log.is_on() {
             return Some(self);
         }

@@ -1,53 +1,145 @@
-//! The supported Redis commands: their names, arities and metadata.
+//! The table of all Redis commands, which is made from the rows of their families while compiling.
 
-mod list;
+use crate::collection::Store;
+use crate::redis::call::Call;
+use crate::redis::collections::{algebra, group, hash, list, pending, range, set, sorted, stream};
+use crate::redis::row::{Handler, Row};
+use crate::redis::{CommandError, Value, Words, bitmaps, keys, server, strings};
 
-pub use list::{ALL, Name};
-use list::{ROWS, find_upper};
+const FAMILIES: &[&[Row]] = &[
+    algebra::OF_SETS,
+    algebra::OF_SORTED_SETS,
+    bitmaps::ROWS,
+    group::ROWS,
+    hash::ROWS,
+    keys::ROWS,
+    list::ROWS,
+    pending::ROWS,
+    range::ROWS,
+    server::CONNECTION,
+    server::SCRIPTING,
+    server::SERVER,
+    server::SESSIONS,
+    server::TRANSACTIONS,
+    set::ROWS,
+    sorted::ROWS,
+    stream::ROWS,
+    strings::ROWS,
+];
 
-pub use peer_ring_fronts::resp::spec::{CommandGroup, CommandSpec, KeyPositions};
-
-use peer_ring_fronts::resp::flags::Flags;
+const COUNT: usize = {
+    let (mut count, mut family) = (0, 0);
+    while family < FAMILIES.len() {
+        (count, family) = (count + FAMILIES[family].len(), family + 1);
+    }
+    count
+};
 
 /// The longest name, in bytes.
-const NAME_BYTES_MAX: usize = 16;
+const NAME_BYTES_MAX: usize = 24;
 
-impl Name {
-    /// Looks up a command by name, ignoring case.
-    #[inline]
-    pub fn find(name: &[u8]) -> Option<Self> {
-        let mut upper = [0; NAME_BYTES_MAX];
-        let upper = upper.get_mut(..name.len())?;
-        for (upper, byte) in upper.iter_mut().zip(name) {
-            *upper = byte.to_ascii_uppercase();
+/// The size of [`BY_HASH`]. It is mostly empty, so that a look-up seldom compares more than one name.
+const SLOTS: usize = 2_048;
+
+/// All commands, in the order of their names.
+pub static ROWS: [Row; COUNT] = {
+    let (mut rows, mut count, mut family) = ([FAMILIES[0][0]; COUNT], 0, 0);
+    while family < FAMILIES.len() {
+        let mut rest = FAMILIES[family];
+        while let [row, later @ ..] = rest {
+            let mut at = count;
+            while at > 0 && is_before(row.spec.name.as_bytes(), rows[at - 1].spec.name.as_bytes()) {
+                rows[at] = rows[at - 1];
+                at -= 1;
+            }
+            (rows[at], count, rest) = (*row, count + 1, later);
         }
-        find_upper(upper)
+        family += 1;
+    }
+    while count > 0 {
+        count -= 1;
+        rows[count].index = count;
+    }
+    rows
+};
+
+/// The index of each row, in the first free slot from that of its name on. A free slot has no valid index.
+static BY_HASH: [u16; SLOTS] = {
+    let (mut slots, mut index) = ([u16::MAX; SLOTS], 0);
+    while index < COUNT {
+        let name = ROWS[index].spec.name.as_bytes();
+        assert!(name.len() <= NAME_BYTES_MAX, "a command's name is too long");
+        let mut slot = slot_of(name);
+        while slots[slot] != u16::MAX {
+            slot = (slot + 1) % SLOTS;
+        }
+        (slots[slot], index) = (index as u16, index + 1);
+    }
+    slots
+};
+
+/// Looks up a command by name, ignoring case.
+#[inline]
+pub fn find(name: &[u8]) -> Option<&'static Row> {
+    if name.len() > NAME_BYTES_MAX {
+        return None;
+    }
+    let mut slot = slot_of(name);
+    loop {
+        let row = ROWS.get(usize::from(BY_HASH[slot]))?;
+        let lower = row.spec.name.as_bytes();
+        if lower.len() == name.len()
+            && lower.iter().zip(name).all(|(own, given)| *own == given.to_ascii_lowercase())
+        {
+            return Some(row);
+        }
+        slot = (slot + 1) % SLOTS;
+    }
+}
+
+/// A command that the store itself names.
+///
+/// # Panics
+/// If there is none of this name.
+pub fn named(name: &str) -> &'static Row {
+    find(name.as_bytes()).expect("the store names only its own commands")
+}
+
+impl Words {
+    /// Its command; `None` if this release lacks it.
+    pub(crate) fn row(&self) -> Option<&'static Row> {
+        self.name
+            .or_else(|| find(self.words.first()?).filter(|row| row.spec.takes(self.words.len())))
     }
 
-    /// The command's metadata.
-    pub fn row(self) -> &'static CommandSpec {
-        &ROWS[self as usize]
+    /// Runs a command on collections.
+    pub(crate) fn run(&self, store: &dyn Store) -> Result<Value, CommandError> {
+        let row =
+            self.row().ok_or(CommandError::Said("the owner of this key lacks this command"))?;
+        let (Handler::Run(run), Some(kind)) = (row.handler, row.kind()) else {
+            return Err(CommandError::Syntax);
+        };
+        run(Call { store, row, kind, words: &self.words })
     }
+}
 
-    /// Whether it writes a collection, and shows nothing of what that holds.
-    pub fn is_blind(self) -> bool {
-        use Name::*;
-        matches!(self, Lpush | Rpush | Lpushx | Rpushx | Lset | Linsert | Lrem | Ltrim)
-            || matches!(self, Hset | Hmset | Hsetnx | Hdel | Sadd | Srem | Zadd | Zrem)
-            || matches!(self, Zremrangebyrank | Zremrangebyscore | Zremrangebylex)
-            || matches!(self, Xadd | Xack | Xdel | Xtrim | Xgroup | Xsetid)
+/// It is the same for a name in any case.
+#[inline]
+const fn slot_of(mut name: &[u8]) -> usize {
+    let mut hash: usize = 0;
+    while let [byte, rest @ ..] = name {
+        (hash, name) = (hash.wrapping_mul(33).wrapping_add((*byte | 0x20) as usize), rest);
     }
+    hash % SLOTS
+}
 
-    /// Whether a consumer needs it to empty a collection, so that it must work when memory is short.
-    pub fn drains(self) -> bool {
-        matches!(self, Self::Lmove | Self::Blmove | Self::Rpoplpush | Self::Brpoplpush)
-            || !self.row().flags.has(Flags::DENYOOM) && self != Self::Xgroup
-    }
-
-    /// Whether the command accepts `count` arguments, including its name.
-    #[inline]
-    pub fn takes(self, count: usize) -> bool {
-        self.row().takes(count)
+const fn is_before(one: &[u8], other: &[u8]) -> bool {
+    match (one, other) {
+        ([], []) => panic!("two rows have the same name"),
+        ([], _) => true,
+        (_, []) => false,
+        ([first, one @ ..], [second, other @ ..]) if *first == *second => is_before(one, other),
+        ([first, ..], [second, ..]) => *first < *second,
     }
 }
 
@@ -57,20 +149,20 @@ mod tests {
 
     #[test]
     fn every_command_is_found_in_any_case() {
-        for &name in ALL {
-            let row = name.row();
-            assert_eq!(Name::find(row.name.as_bytes()), Some(name));
-            assert_eq!(Name::find(row.name.to_uppercase().as_bytes()), Some(name));
+        for (index, row) in ROWS.iter().enumerate() {
+            assert_eq!(row.index, index);
+            assert_eq!(find(row.spec.name.as_bytes()), Some(row));
+            assert_eq!(find(row.spec.name.to_uppercase().as_bytes()), Some(row));
         }
-        assert_eq!(Name::find(b"gEt"), Some(Name::Get));
-        assert_eq!(Name::find(b""), None);
-        assert_eq!(Name::find(b"GETX"), None);
-        assert_eq!(Name::find(b"PEXPIRETIMES"), None);
+        assert_eq!(find(b"gEt").map(|row| row.spec.name), Some("get"));
+        assert_eq!(find(b""), None);
+        assert_eq!(find(b"GETX"), None);
+        assert_eq!(find(b"PEXPIRETIMES"), None);
     }
 
     #[test]
     fn the_list_is_in_the_order_of_names() {
-        assert!(ROWS.windows(2).all(|pair| pair[0].name < pair[1].name));
+        assert!(ROWS.windows(2).all(|pair| pair[0].spec.name < pair[1].spec.name));
     }
 
     #[test]
@@ -80,9 +172,8 @@ mod tests {
         let (table, _) = section.split_once("\n### ").unwrap();
         let listed = table.lines().filter_map(|line| line.strip_prefix("| `")?.split('`').next());
         let wanted = |of_collections| {
-            let rows =
-                ROWS.iter().filter(move |row| row.group.is_of_collections() == of_collections);
-            rows.map(|row| row.name.to_uppercase()).collect::<Vec<_>>()
+            let rows = ROWS.iter().filter(move |row| row.kind().is_some() == of_collections);
+            rows.map(|row| row.spec.name.to_uppercase()).collect::<Vec<_>>()
         };
         assert_eq!(listed.collect::<Vec<_>>(), wanted(false));
         let (_, section) =
@@ -95,7 +186,8 @@ mod tests {
 
     #[test]
     fn arity_counts_the_name() {
-        assert!(Name::Get.takes(2) && !Name::Get.takes(3) && !Name::Get.takes(1));
-        assert!(Name::Del.takes(2) && Name::Del.takes(9) && !Name::Del.takes(1));
+        let (get, del) = (named("get").spec, named("del").spec);
+        assert!(get.takes(2) && !get.takes(3) && !get.takes(1));
+        assert!(del.takes(2) && del.takes(9) && !del.takes(1));
     }
 }

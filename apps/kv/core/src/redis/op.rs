@@ -9,7 +9,7 @@ use crate::change::{Sizes, TooLarge};
 use crate::collection::Inspection;
 use crate::history::TimerPass;
 use crate::long_key;
-use crate::redis::command::Name;
+use crate::redis::row::Row;
 use crate::redis::{CommandError, Query, Value, Watched, Words};
 
 /// The most that a command or a key adds to the encoding of a program.
@@ -61,7 +61,7 @@ pub enum Op {
     Eval(Box<Call>),
     /// A command whose reply is known without any key.
     Say(Value),
-    /// A command on collections.
+    /// A command that travels as its words. The first such were those on collections.
     Collection(Box<Words>),
     /// A step of `peer-ring check`. No Redis client sends it.
     Inspect(Box<Inspection>),
@@ -171,7 +171,7 @@ impl Program {
             Op::Key(_, op) => {
                 matches!(op, KeyOp::Read(_) | KeyOp::GetAndExpire(_) | KeyOp::GetAndDelete)
             }
-            Op::Collection(words) => !words.name().is_some_and(Name::is_blind),
+            Op::Collection(words) => words.name.is_none_or(Row::shows_values),
             Op::Say(value) => *value != TRANSACTION,
             _ => matches!(op, Op::Values(_) | Op::Eval(_)),
         })

@@ -11,8 +11,8 @@ use crate::collection::entries::encode;
 use crate::collection::{CollectionError, Lent, Store};
 use crate::history::Event;
 use crate::keyspace::Keyspace;
-use crate::redis::command::Name;
 use crate::redis::op::{ExpireIf, Program};
+use crate::redis::row::Handler;
 use crate::redis::together::OneByOne;
 use crate::redis::{
     Call, CommandError, KeyOp, Op, SetOp, TRANSACTION, Value, WatchedState, float, query,
@@ -39,8 +39,7 @@ impl Program {
             return Reply::Redis(None);
         }
         let is_marked = matches!(self.ops.first(), Some(Op::Say(first)) if *first == TRANSACTION);
-        let drains =
-            |op: &Op| matches!(op, Op::Collection(words) if words.name().is_some_and(Name::drains));
+        let drains = |op: &Op| matches!(op, Op::Collection(words) if words.row().is_some_and(|row| row.is_draining));
         if self.ops[usize::from(is_marked)..].iter().all(drains) {
             keys.records.use_reserve();
         }
@@ -140,7 +139,13 @@ impl<'a, 'r> Runner<'_, 'a, 'r> {
             }
             Op::Watch(key) => Value::Bulk(encode(&WatchedState::of_record(self.keys, &key)).into()),
             Op::SetTimers(pass) => Value::Bulk(encode(&self.keys.set_timers(pass)).into()),
-            Op::Collection(words) => words.run(&self.lend().reading_at_most(room))?,
+            Op::Collection(mut words) => {
+                words.name = words.row();
+                match words.name.map(|row| row.handler) {
+                    Some(Handler::RunOnKeys(run)) => run(self.keys, &words.words, self.fresh)?,
+                    Some(_) | None => words.run(&self.lend().reading_at_most(room))?,
+                }
+            }
         };
         if reply.bytes() > room { Err(too_large) } else { Ok(reply) }
     }

@@ -24,9 +24,11 @@ use mlua::{
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::long_key;
-use crate::redis::command::Name;
+use crate::redis::command::find;
+use crate::redis::parse::{Input, Source};
+use crate::redis::row::{Handler, PlannedCommand};
 use crate::redis::run::Runner;
-use crate::redis::{Call, CommandError, Value, parse, position};
+use crate::redis::{Call, CommandError, Value, position};
 use budget::{Budget, COPIED_BYTES_A_STEP, PARSED_BYTES_A_STEP, STEPS_MAX};
 
 /// The limits of one run.
@@ -277,17 +279,17 @@ fn command(
     if [&b"PUBLISH"[..], b"SPUBLISH"].iter().any(|name| words[0].eq_ignore_ascii_case(name)) {
         return publish(runner, words, may_write);
     }
-    let name = Name::find(&words[0])
+    let row = find(&words[0])
         .ok_or_else(|| Failed::Missed(error("ERR Unknown Redis command called from script")))?;
-    if !name.takes(words.len()) {
+    if !row.spec.takes(words.len()) {
         return Err(Failed::Own(error(
             "ERR Wrong number of args calling Redis command from script",
         )));
     }
-    if name == Name::Keys {
+    if matches!(row.handler, Handler::Plan(PlannedCommand::Keys)) {
         return keys(runner, &words[1]);
     }
-    let op = parse::op(name, words, runner.keys.records.wall())?;
+    let op = Input { row, source: Source::Script(words), wall: runner.keys.records.wall() }.op()?;
     let op = op.ok_or_else(|| {
         Failed::Missed(error("ERR This Redis command is not allowed from script"))
     })?;

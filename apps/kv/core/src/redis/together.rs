@@ -2,9 +2,9 @@
 //! in between.
 
 use bytes::Bytes;
+use peer_ring_fronts::KeyPositions;
 
 use crate::collection::KeptOpen;
-use crate::redis::command::Name;
 use crate::redis::run::Runner;
 use crate::redis::{Op, Value, Words};
 
@@ -38,13 +38,9 @@ impl Runner<'_, '_, '_> {
 
 /// The words and the key of a command that opens one collection, and commits it.
 fn with_only_key(op: &Op) -> Option<(&Words, &Bytes)> {
-    use Name::*;
     let Op::Collection(words) = op else { return None };
-    let at = match words.name()? {
-        Lpush | Rpush | Lpop | Rpop | Hset | Hdel | Sadd | Srem | Zadd | Zrem | Xadd | Xack => 1,
-        // If it names several streams, it fails when it opens the second.
-        Xreadgroup => words.words.len() - 2,
-        _ => return None,
-    };
+    let row = words.row().filter(|row| row.may_run_together)?;
+    // If it names several streams, it fails when it opens the second.
+    let at = if row.spec.keys == KeyPositions::Streams { words.words.len() - 2 } else { 1 };
     Some((words, &words.words[at]))
 }

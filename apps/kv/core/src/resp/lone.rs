@@ -17,7 +17,7 @@ use super::tag::Tag;
 use super::terms::NamespaceTerms;
 use crate::app::{Command, Reply};
 use crate::namespace::{Namespace, Namespaces};
-use crate::redis::command::Name;
+use crate::redis::command::find;
 
 /// Whether this build runs scripts.
 pub const HAS_SCRIPTS: bool = cfg!(feature = "lua");
@@ -128,12 +128,12 @@ impl LoneRequest {
 fn plan(commands: &[Vec<Bytes>], context: &ParseContext<'_>) -> Result<RequestPlan, Obstacle> {
     let read = |words: &Vec<Bytes>| {
         let request = Request::of(words).expect("a command has a name");
-        (Name::find(request.name()).expect("the command is known"), request)
+        (find(request.name()).expect("the command is known"), request)
     };
     match &commands.iter().map(read).collect::<Vec<_>>()[..] {
-        [(name, request)] => Ok(parse(*name, request, context)?.expect("it involves the store")),
+        [(row, request)] => Ok(parse(row, request, context)?.expect("it involves the store")),
         several => {
-            let ops = several.iter().map(|(name, request)| context.queued_op(*name, request));
+            let ops = several.iter().map(|(row, request)| context.queued_op(row, request));
             let exec = Exec::new(ops.collect::<Result<_, _>>()?, Vec::new(), context)?;
             Ok(RequestPlan::Many(MultiCommandRequest::Exec(exec).into()))
         }

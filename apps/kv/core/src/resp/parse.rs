@@ -6,7 +6,7 @@ use peer_ring_core::key::{Key, Partitions};
 use peer_ring_core::planted;
 use peer_ring_fronts::resp::arguments::Arguments;
 use peer_ring_fronts::resp::refusal::Refusal;
-use peer_ring_fronts::{Limits, Request};
+use peer_ring_fronts::{KeyPositions, Limits, Request};
 
 use super::chain::Chain;
 use super::gather::{Gather, KeyOperation};
@@ -22,8 +22,8 @@ use crate::app::{Action, Expiry};
 use crate::collection::Kind;
 use crate::cursor::Cursor;
 use crate::long_key;
-use crate::redis::command::{KeyPositions, Name};
-use crate::redis::parse;
+use crate::redis::parse::{self, Input, Source};
+use crate::redis::row::{Handler, PlannedCommand, Row, ScriptCommand, Spread};
 use crate::redis::times::integer;
 use crate::redis::{CommandError, KeyOp, Op, Program, SetOp, Value, Watched, position};
 use crate::ttl::Ttl;
@@ -78,67 +78,80 @@ impl From<CommandError> for Obstacle {
 /// Parses `request` into a plan; `None` if the request does not involve the store.
 #[inline]
 pub fn parse(
-    name: Name,
+    row: &'static Row,
     request: &Request,
     terms: &ParseContext<'_>,
 ) -> Result<Option<RequestPlan>, Obstacle> {
-    check_sizes(name, request, terms.limits)?;
+    row.check_limits(request, terms.limits)?;
     let gather = |wants| many(MultiCommandRequest::Gather(Gather::new(wants, request.clone())));
     let search = |search| many(MultiCommandRequest::Keys(search));
-    Ok(Some(match name {
-        Name::Mget | Name::Mset | Name::Del | Name::Unlink | Name::Exists | Name::Touch
-            if terms.is_one_change(name, request) =>
-        {
-            return Ok(terms.op(name, request)?.map(|op| terms.plan(op)).transpose()?);
-        }
-        Name::Mget => gather(KeyOperation::Values),
-        Name::Mset if !request.count().is_multiple_of(2) => {
-            gather(KeyOperation::Put(terms.fresh()))
-        }
-        Name::Del | Name::Unlink if request.count() == 2 => {
-            RequestPlan::Single(ReplyFormat::Existed, Action::Delete { key: request.kept(1) })
-        }
-        Name::Del | Name::Unlink => gather(KeyOperation::Delete),
-        Name::Exists | Name::Touch if request.count() > 2 => gather(KeyOperation::Exist),
-        Name::Watch => gather(KeyOperation::Watch),
-        Name::Scan => scan(request, terms)?,
-        Name::Keys => search(KeySearch::matching(partitions(terms)?, request.kept(1))),
-        Name::Randomkey => search(KeySearch::any(partitions(terms)?, terms.node.random())),
-        Name::Dbsize => {
-            many(MultiCommandRequest::Sweep(Sweep::new(partitions(terms)?, SweepOperation::Count)))
-        }
-        Name::Flushall | Name::Flushdb => flush(name, request, terms)?,
-        _ => return Ok(terms.op(name, request)?.map(|op| terms.plan(op)).transpose()?),
+    let by_op = || Ok(terms.op(row, request)?.map(|op| terms.plan(op)).transpose()?);
+    Ok(Some(match row.handler {
+        Handler::Spread(_, spread) if !terms.is_one_change(row, request) => match spread {
+            Spread::Get => gather(KeyOperation::Values),
+            Spread::Put if !request.count().is_multiple_of(2) => {
+                gather(KeyOperation::Put(terms.fresh()))
+            }
+            Spread::Delete if request.count() == 2 => {
+                RequestPlan::Single(ReplyFormat::Existed, Action::Delete { key: request.kept(1) })
+            }
+            Spread::Delete => gather(KeyOperation::Delete),
+            Spread::Count if request.count() > 2 => gather(KeyOperation::Exist),
+            Spread::Put | Spread::Count => return by_op(),
+        },
+        Handler::Plan(command) => match command {
+            PlannedCommand::Watch => gather(KeyOperation::Watch),
+            PlannedCommand::Scan => scan(request, terms)?,
+            PlannedCommand::Keys => {
+                search(KeySearch::matching(partitions(terms)?, request.kept(1)))
+            }
+            PlannedCommand::Randomkey => {
+                search(KeySearch::any(partitions(terms)?, terms.node.random()))
+            }
+            PlannedCommand::Dbsize => many(MultiCommandRequest::Sweep(Sweep::new(
+                partitions(terms)?,
+                SweepOperation::Count,
+            ))),
+            PlannedCommand::Flushall => flush(true, request, terms)?,
+            PlannedCommand::Flushdb => flush(false, request, terms)?,
+        },
+        Handler::Spread(..)
+        | Handler::Parse(_)
+        | Handler::Script(_)
+        | Handler::Run(_)
+        | Handler::RunOnKeys(_) => return by_op(),
+        Handler::Level(_) | Handler::Session(_) => return Ok(None),
     }))
 }
 
 impl ParseContext<'_> {
     /// Parses a command that may be part of a transaction; `None` for any other.
     #[inline]
-    pub fn op(&self, name: Name, request: &Request) -> Result<Option<Op>, CommandError> {
-        let scripts = self.scripts;
-        let call = match name {
-            Name::Eval | Name::EvalRo => {
-                let call = parse::call(name, request, || Ok(request.kept(1)))?;
+    pub fn op(&self, row: &'static Row, request: &Request) -> Result<Option<Op>, CommandError> {
+        let (scripts, input) =
+            (self.scripts, Input { row, source: Source::Client(request), wall: self.wall });
+        let Handler::Script(command) = row.handler else { return input.op() };
+        let call = match command {
+            ScriptCommand::BySource => {
+                let call = parse::call(&input, || Ok(request.kept(1)))?;
                 if let Err(error) = scripts.add(&call.source) {
                     return Ok(Some(Op::Say(error)));
                 }
                 call
             }
-            Name::Evalsha | Name::EvalshaRo => parse::call(name, request, || {
-                scripts.find(request.word(1)).ok_or(CommandError::NoScript)
-            })?,
-            Name::Script => return Ok(Some(Op::Say(scripts.command(request)))),
-            _ => return parse::op(name, request, self.wall),
+            ScriptCommand::ByDigest => {
+                parse::call(&input, || scripts.find(request.word(1)).ok_or(CommandError::NoScript))?
+            }
+            ScriptCommand::Manage => return Ok(Some(Op::Say(scripts.command(request)))),
         };
         Ok(Some(Op::Eval(call.into())))
     }
 
     /// Whether a request names several keys that have one hash tag, in a namespace that has changes.
-    fn is_one_change(&self, name: Name, request: &Request) -> bool {
+    fn is_one_change(&self, row: &'static Row, request: &Request) -> bool {
         let mut positions =
-            name.row().keys.of(request).map(|at| long_key::position(request.word(at)));
-        request.count() > if name == Name::Mset { 3 } else { 2 }
+            row.spec.keys.of(request).map(|at| long_key::position(request.word(at)));
+        request.count() > if row.spec.keys == KeyPositions::Pairs { 3 } else { 2 }
             && positions.next().is_some_and(|first| positions.all(|other| other == first))
             && !self.namespace.is_weak
             && !self.node.has_old_wire()
@@ -146,8 +159,8 @@ impl ParseContext<'_> {
     }
 
     /// Parses a command of a transaction. An error that Redis would have too becomes its reply.
-    pub fn queued_op(&self, name: Name, request: &Request) -> Result<Op, CommandError> {
-        match self.op(name, request) {
+    pub fn queued_op(&self, row: &'static Row, request: &Request) -> Result<Op, CommandError> {
+        match self.op(row, request) {
             // Only UNWATCH is no op.
             Ok(op) => Ok(op.unwrap_or(Op::Say(Value::OK))),
             Err(error) if error.is_a_limit() => Err(error),
@@ -208,26 +221,6 @@ impl ParseContext<'_> {
     }
 }
 
-#[inline]
-pub fn check_sizes(name: Name, request: &Request, limits: &Limits) -> Result<(), Failure> {
-    let keys = name.row().keys;
-    keys.of(request).try_for_each(|at| limits.check_key(request.word(at)))?;
-    match name {
-        Name::Set | Name::Setnx | Name::Getset | Name::Append => {
-            limits.check_value(request.word(2))
-        }
-        Name::Setex | Name::Psetex | Name::Setrange => limits.check_value(request.word(3)),
-        Name::Resolve => limits.check_value(request.get(3).unwrap_or_default()),
-        _ if name.row().group.is_of_collections() => {
-            request.iter().skip(2).try_for_each(|word| limits.check_value(word))
-        }
-        _ if keys == KeyPositions::Pairs => {
-            request.iter().skip(2).step_by(2).try_for_each(|value| limits.check_value(value))
-        }
-        _ => Ok(()),
-    }
-}
-
 fn many(many: MultiCommandRequest) -> RequestPlan {
     RequestPlan::Many(Box::new(many))
 }
@@ -283,7 +276,11 @@ fn cursor(text: &[u8]) -> Option<Cursor> {
     Some(Cursor::from_number(if is_negative { number.wrapping_neg() } else { number }))
 }
 
-fn flush(name: Name, request: &Request, terms: &ParseContext<'_>) -> Result<RequestPlan, Obstacle> {
+fn flush(
+    of_all: bool,
+    request: &Request,
+    terms: &ParseContext<'_>,
+) -> Result<RequestPlan, Obstacle> {
     let is_known = |option: &[u8]| {
         option.eq_ignore_ascii_case(b"ASYNC") || option.eq_ignore_ascii_case(b"SYNC")
     };
@@ -291,11 +288,11 @@ fn flush(name: Name, request: &Request, terms: &ParseContext<'_>) -> Result<Requ
         return Err(Refusal::Syntax.into());
     }
     if !terms.allows_flush {
-        let command = if name == Name::Flushall { "FLUSHALL" } else { "FLUSHDB" };
+        let command = if of_all { "FLUSHALL" } else { "FLUSHDB" };
         return Err(RequestRefusal::FlushNotAllowed { command }.into());
     }
     // A node of an earlier release knows one database only.
-    let is_all = name == Name::Flushall && !terms.node.has_old_wire();
+    let is_all = of_all && !terms.node.has_old_wire();
     let what = if is_all { SweepOperation::ClearAll } else { SweepOperation::Clear };
     Ok(many(MultiCommandRequest::Sweep(Sweep::new(partitions(terms)?, what))))
 }

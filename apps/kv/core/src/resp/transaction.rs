@@ -6,7 +6,7 @@ use peer_ring_fronts::Request;
 
 use super::refusal::RequestRefusal;
 use crate::namespace::Namespace;
-use crate::redis::command::Name;
+use crate::redis::row::Row;
 use crate::redis::{Watched, WatchedState};
 
 /// The maximum number of keys that one connection watches.
@@ -26,7 +26,7 @@ pub struct Transaction {
 /// A command in a transaction.
 #[derive(Clone, Copy, Debug)]
 pub enum Queued {
-    Own(Name),
+    Own(&'static Row),
     /// By its index among those of all modules.
     OfModule(usize),
 }
@@ -45,15 +45,6 @@ pub struct Watches {
 }
 
 impl Transaction {
-    /// Whether this command runs at once, even in a transaction.
-    #[inline]
-    pub fn is_control(name: Name) -> bool {
-        matches!(
-            name,
-            Name::Multi | Name::Exec | Name::Discard | Name::Watch | Name::Reset | Name::Quit
-        )
-    }
-
     /// Adds a command.
     ///
     /// # Errors

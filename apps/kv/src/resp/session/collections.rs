@@ -12,13 +12,13 @@ use peer_ring_fronts::resp::arguments::Arguments;
 use peer_ring_fronts::resp::failure::fail;
 use peer_ring_kv_core::resp::job::Job;
 use peer_ring_kv_core::resp::node::SessionNode;
-use peer_ring_kv_core::resp::parse::{Obstacle, check_sizes};
+use peer_ring_kv_core::resp::parse::Obstacle;
 use peer_ring_kv_core::resp::refusal::RequestRefusal;
 use peer_ring_kv_core::resp::reply_format::{ReplyFormat, StoreResult, write_reply};
 
 use super::{NextAction, QueuedRequest, Session};
 use crate::app::{Action, Publishing, Reply};
-use crate::redis::command::Name;
+use crate::redis::row::Row;
 use crate::redis::{Op, Program, Value, Words, position};
 use crate::rejection::Rejection;
 use crate::resp::attempts::Attempts;
@@ -41,11 +41,15 @@ enum Plan {
 }
 
 impl<N: SessionNode> Session<N> {
-    pub(super) fn start_on_collection(&mut self, name: Name, request: Request) -> NextAction {
-        let plan = match self.plan_on_collection(name, &request) {
+    pub(super) fn start_on_collection(
+        &mut self,
+        row: &'static Row,
+        request: Request,
+    ) -> NextAction {
+        let plan = match self.plan_on_collection(row, &request) {
             Ok(plan) => plan,
             Err(obstacle) => {
-                self.write_obstacle(name, obstacle);
+                self.write_obstacle(row, obstacle);
                 return NextAction::Go;
             }
         };
@@ -54,10 +58,10 @@ impl<N: SessionNode> Session<N> {
             self.send_run();
         }
         let is_alone = matches!(plan, Plan::Attempts(_));
-        if !self.queue.is_empty() && (is_alone || self.must_wait(name, &request)) {
+        if !self.queue.is_empty() && (is_alone || self.must_wait(row, &request)) {
             return NextAction::Wait(request);
         }
-        self.track_keys(name, &request);
+        self.track_keys(row, &request);
         let program = match plan {
             Plan::Attempts(attempts) => {
                 self.state.client.set_blocked(attempts.timeout.is_some());
@@ -77,7 +81,7 @@ impl<N: SessionNode> Session<N> {
         self.asking.flow.begin(request_bytes);
         let job = Job::Single(ReplyFormat::Ran, None);
         self.queue.push_back(QueuedRequest {
-            command: name as usize,
+            command: row.index,
             since: self.state.now,
             request_bytes,
             job,
@@ -126,17 +130,17 @@ impl<N: SessionNode> Session<N> {
     /// Writes the reply to a request that took attempts, of which the last took this time.
     pub(in crate::resp) fn end_attempts(
         &mut self,
-        name: Name,
+        row: &'static Row,
         result: &Result<Value, peer_ring::Failure>,
         time: Duration,
     ) {
         self.state.client.set_blocked(false);
         self.begin_turn();
-        self.write_after(name as usize, time, |writer| match result {
+        self.write_after(row.index, time, |writer| match result {
             Ok(reply) => write_reply(reply, writer),
             Err(failure) => fail(failure, writer),
         });
-        if self.keeps_untracked() && super::is_read(name as usize) {
+        if self.keeps_untracked() && super::is_read(row.index) {
             write_changed(&mut self.state.writer());
         }
     }
@@ -175,14 +179,14 @@ impl<N: SessionNode> Session<N> {
         Reply::Redis(Some(replies))
     }
 
-    fn plan_on_collection(&self, name: Name, request: &Request) -> Result<Plan, Obstacle> {
-        self.check_access(name, request)?;
+    fn plan_on_collection(&self, row: &'static Row, request: &Request) -> Result<Plan, Obstacle> {
+        self.check_access(row, request)?;
         if self.namespace.is_closed {
             return Err(RequestRefusal::Rejected(Rejection::NoNamespace).into());
         }
-        check_sizes(name, request, &self.state.front.limits)?;
-        let (words, terms) = (Words::new(name, request.all(0..request.count())), self.terms());
-        Ok(match Attempts::of(name, &words, self.asking.database(), &terms) {
+        row.check_limits(request, &self.state.front.limits)?;
+        let (words, terms) = (Words::new(row, request.all(0..request.count())), self.terms());
+        Ok(match Attempts::of(row, &words, self.asking.database(), &terms) {
             Some(attempts) => Plan::Attempts(attempts),
             None => Plan::Change(terms.program(
                 position(words.keys())?,

@@ -4,67 +4,72 @@ use std::time::Instant;
 
 use peer_ring_fronts::class::Outcome;
 use peer_ring_fronts::redis::tracking::write_changed;
+use peer_ring_fronts::resp::arguments::Arguments;
 use peer_ring_fronts::resp::failure::fail;
-use peer_ring_fronts::{Request, Writer};
+use peer_ring_fronts::{KeyPositions, Request, Writer};
 use peer_ring_kv_core::resp::node::SessionNode;
-use peer_ring_kv_core::resp::parse::{Obstacle, check_sizes};
+use peer_ring_kv_core::resp::parse::Obstacle;
 use peer_ring_kv_core::resp::refusal::RequestRefusal;
 use peer_ring_kv_core::resp::reply_format::write_reply;
 
 use super::{NextAction, Session, Work};
 use crate::client::KvClient;
 use crate::level::Level;
-use crate::redis::Value;
-use crate::redis::command::{KeyPositions, Name};
+use crate::redis::row::{Handler, LevelCommand, Row};
+use crate::redis::{Op, Value};
 use crate::rejection::{Rejection, Unserved};
 use crate::resp::levels::{self, Caller, LevelRequest, Trouble};
 
 impl<N: SessionNode> Session<N> {
     /// Whether [`Session::start_on_level`] is to start this command.
     #[inline]
-    pub(super) fn is_on_level(&self, name: Name) -> bool {
-        matches!(name, Name::Session | Name::Siblings | Name::Resolve)
-            || self.namespace.level.is_some() && name.row().keys != KeyPositions::None
+    pub(super) fn is_on_level(&self, row: &'static Row) -> bool {
+        matches!(row.handler, Handler::Level(_))
+            || self.namespace.level.is_some() && row.spec.keys != KeyPositions::None
     }
 
-    pub(super) fn start_on_level(&mut self, name: Name, request: Request) -> NextAction {
+    pub(super) fn start_on_level(&mut self, row: &'static Row, request: Request) -> NextAction {
         if !self.queue.is_empty() {
             return NextAction::Wait(request);
         }
-        match self.parse_on_level(name, &request) {
-            Ok(parsed) => return NextAction::Perform(Work::OnLevel(name, parsed.into())),
-            Err(obstacle) => self.write_obstacle(name, obstacle),
+        match self.parse_on_level(row, &request) {
+            Ok(parsed) => return NextAction::Perform(Work::OnLevel(row, parsed.into())),
+            Err(obstacle) => self.write_obstacle(row, obstacle),
         }
         NextAction::Go
     }
 
-    fn parse_on_level(&mut self, name: Name, request: &Request) -> Result<LevelRequest, Obstacle> {
+    fn parse_on_level(
+        &mut self,
+        row: &'static Row,
+        request: &Request,
+    ) -> Result<LevelRequest, Obstacle> {
         let refused = |rejection| Obstacle::from(RequestRefusal::Rejected(rejection));
-        check_sizes(name, request, &self.state.front.limits)?;
-        if name == Name::Session {
-            if self.namespace.level != Some(Level::Causal) {
+        row.check_limits(request, &self.state.front.limits)?;
+        let Handler::Level(command) = row.handler else {
+            return self
+                .terms()
+                .op(row, request)?
+                .map(LevelRequest::Op)
+                .ok_or(refused(Rejection::NoChanges));
+        };
+        Ok(match command {
+            LevelCommand::Session if self.namespace.level != Some(Level::Causal) => {
                 return Err(refused(Rejection::NotCausal));
             }
-            return Ok(LevelRequest::Op(crate::redis::Op::Say(levels::session(
-                &mut self.causal,
-                request,
-            )?)));
-        }
-        match levels::parse(name, request)? {
-            Some(parsed) => Ok(parsed),
-            None => self
-                .terms()
-                .op(name, request)?
-                .map(LevelRequest::Op)
-                .ok_or(refused(Rejection::NoChanges)),
-        }
+            LevelCommand::Session => {
+                LevelRequest::Op(Op::Say(levels::session(&mut self.causal, request)?))
+            }
+            LevelCommand::Siblings => LevelRequest::Siblings(request.kept(1)),
+            LevelCommand::Resolve => levels::resolve(request)?,
+        })
     }
 
     /// Serves a request through `client`, and writes its reply.
     pub(in crate::resp) async fn serve(
         &mut self,
         client: KvClient,
-        name: Name,
+        row: &'static Row,
         request: LevelRequest,
     ) {
         let since = Instant::now();
@@ -72,8 +77,8 @@ impl<N: SessionNode> Session<N> {
         let values_bytes_max = self.asking.flow.values_bytes_max();
         let result =
             Caller { client, session: &mut self.causal, values_bytes_max }.serve(request).await;
-        self.state.reply(name as usize, since.elapsed(), |writer| write(&result, writer));
-        if self.state.client.caches_reads() && super::is_read(name as usize) {
+        self.state.reply(row.index, since.elapsed(), |writer| write(&result, writer));
+        if self.state.client.caches_reads() && super::is_read(row.index) {
             write_changed(&mut self.state.writer());
         }
         self.begin_turn();

@@ -17,52 +17,73 @@ use peer_ring_kv_core::resp::refusal::RequestRefusal;
 use peer_ring_kv_core::resp::transaction::Transaction;
 
 use super::{NextAction, QueuedRequest, Session, Work};
-use crate::redis::command::Name;
+use crate::redis::command::named;
+use crate::redis::row::{Handler, Row, SessionCommand};
 use crate::redis::times::integer;
 use crate::resp::acl::write_acl;
 use crate::resp::settings::write_config;
 
 impl<N: SessionNode> Session<N> {
     /// Starts a request that does not involve the store.
-    pub(super) fn start_local(&mut self, name: Name, request: Request) -> NextAction {
-        if name == Name::Client
-            && let Some(tracking) = self.start_tracking(&request)
-        {
-            return tracking;
-        }
-        match name {
-            Name::Info => return NextAction::Perform(Work::Info(request)),
-            Name::Hello => {
-                if let Err(refusal) = self.hello(&request) {
-                    self.refuse(name as usize, &refusal);
+    pub(super) fn start_local(&mut self, row: &'static Row, request: Request) -> NextAction {
+        let Handler::Session(command) = row.handler else { unreachable!("any other has a plan") };
+        let (front, client) = (Arc::clone(&self.state.front), Arc::clone(&self.state.client));
+        match command {
+            SessionCommand::Acl => {
+                self.write_local(row, |writer| write_acl(&request, &client, &front, writer))
+            }
+            SessionCommand::Auth => match self.state.access.auth(&request) {
+                Ok(()) => self.write_status(row, "OK"),
+                Err(refusal) => self.refuse(row.index, &refusal.into()),
+            },
+            SessionCommand::Client => {
+                self.note_caching(&request);
+                if let Some(tracking) = self.start_tracking(&request) {
+                    return tracking;
                 }
+                self.write_local(row, |writer| {
+                    Ok(write_client(&request, &client, &front, writer)?)
+                });
             }
-            Name::Auth => match self.state.access.auth(&request) {
-                Ok(()) => self.write_local(name, &request),
-                Err(refusal) => self.refuse(name as usize, &refusal.into()),
-            },
-            Name::Reset => {
-                self.state.reset();
-                self.transaction = None;
-                self.asking.watches.take();
-                self.asking.select(self.state.front.namespace.clone());
-                self.causal = crate::client::Session::default();
-                (self.tracked, self.is_exception) = (TrackingMode::Off, false);
-                self.write_status(name, "RESET");
+            SessionCommand::Command => self
+                .write_local(row, |writer| Ok(write_command(&request, &front.commands, writer)?)),
+            SessionCommand::Config => {
+                let (namespace, bytes_max) = (self.namespace, self.asking.node.memory_bytes_max());
+                self.write_local(row, |writer| {
+                    write_config(&request, (&front, &namespace), bytes_max, writer)
+                });
             }
-            Name::Select => match self.select(&request) {
-                Ok(()) => self.write_status(name, "OK"),
-                Err(refusal) => self.refuse(name as usize, &refusal),
+            SessionCommand::Hello => match self.state.hello(&request) {
+                Ok(()) => self.write_now(row.index, |writer| {
+                    write_hello(client.id(), writer);
+                    Outcome::Done
+                }),
+                Err(refusal) => self.refuse(row.index, &refusal.into()),
             },
-            Name::Multi | Name::Exec | Name::Discard | Name::Unwatch => self.control(name),
-            _ => self.write_local(name, &request),
+            SessionCommand::Info => return NextAction::Perform(Work::Info(request)),
+            SessionCommand::Quit => {
+                self.write_status(row, "OK");
+                return NextAction::Close;
+            }
+            SessionCommand::Reset => {
+                self.reset();
+                self.write_status(row, "RESET");
+            }
+            SessionCommand::Select => match self.select(&request) {
+                Ok(()) => self.write_status(row, "OK"),
+                Err(refusal) => self.refuse(row.index, &refusal),
+            },
+            SessionCommand::Multi => self.begin_transaction(row),
+            SessionCommand::Exec => self.run_transaction(row),
+            SessionCommand::Discard => self.discard_transaction(row),
+            SessionCommand::Unwatch => self.unwatch(row),
         }
-        if name == Name::Quit { NextAction::Close } else { NextAction::Go }
+        NextAction::Go
     }
 
     /// Writes the reply to `INFO`.
     pub(in crate::resp) fn write_info(&mut self, text: &str) {
-        self.write_now(Name::Info as usize, |writer| {
+        self.write_now(named("info").index, |writer| {
             writer.verbatim(text);
             Outcome::Done
         });
@@ -74,8 +95,8 @@ impl<N: SessionNode> Session<N> {
         self.write_refusal(command, refusal);
     }
 
-    pub(super) fn write_status(&mut self, name: Name, text: &str) {
-        self.write_now(name as usize, |writer| {
+    pub(super) fn write_status(&mut self, row: &'static Row, text: &str) {
+        self.write_now(row.index, |writer| {
             writer.simple(text);
             Outcome::Done
         });
@@ -104,41 +125,26 @@ impl<N: SessionNode> Session<N> {
         Ok(())
     }
 
-    fn hello(&mut self, request: &Request) -> Result<(), RequestRefusal> {
-        self.state.hello(request)?;
-        let id = self.state.client.id();
-        self.write_now(Name::Hello as usize, |writer| {
-            write_hello(id, writer);
-            Outcome::Done
-        });
-        Ok(())
+    fn reset(&mut self) {
+        self.state.reset();
+        self.transaction = None;
+        self.asking.watches.take();
+        self.asking.select(self.state.front.namespace.clone());
+        self.causal = crate::client::Session::default();
+        (self.tracked, self.is_exception) = (TrackingMode::Off, false);
     }
 
-    fn write_local(&mut self, name: Name, request: &Request) {
-        let (front, client) = (Arc::clone(&self.state.front), Arc::clone(&self.state.client));
-        let (namespace, memory_bytes_max) = (self.namespace, self.asking.node.memory_bytes_max());
-        self.write_now(name as usize, |writer| {
-            let written = match name {
-                Name::Config => {
-                    write_config(request, (&front, &namespace), memory_bytes_max, writer)
-                }
-                Name::Command => {
-                    write_command(request, &front.commands, writer).map_err(Into::into)
-                }
-                Name::Client => write_client(request, &client, &front, writer).map_err(Into::into),
-                Name::Acl => write_acl(request, &client, &front, writer),
-                // Only QUIT and an accepted AUTH remain.
-                _ => {
-                    writer.simple("OK");
-                    Ok(())
-                }
-            };
-            match written {
-                Ok(()) => Outcome::Done,
-                Err(refusal) => {
-                    writer.error(refusal.code(), &refusal);
-                    Outcome::Refused
-                }
+    /// Writes a reply, or the refusal that `write` returns before it has written anything.
+    fn write_local(
+        &mut self,
+        row: &'static Row,
+        write: impl FnOnce(&mut Writer<'_>) -> Result<(), RequestRefusal>,
+    ) {
+        self.write_now(row.index, |writer| match write(writer) {
+            Ok(()) => Outcome::Done,
+            Err(refusal) => {
+                writer.error(refusal.code(), &refusal);
+                Outcome::Refused
             }
         });
     }

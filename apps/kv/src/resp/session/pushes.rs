@@ -7,24 +7,23 @@ use peer_ring_fronts::redis::state::write_pong_as_push;
 use peer_ring_fronts::resp::arguments::Arguments;
 use peer_ring_fronts::resp::connection_specs::has_subcommand;
 use peer_ring_fronts::resp::refusal::Refusal;
-use peer_ring_fronts::{Request, Tracking, TrackingMode};
+use peer_ring_fronts::{CommandSpec, KeyPositions, Request, Tracking, TrackingMode};
 use peer_ring_kv_core::resp::node::SessionNode;
 
 use super::{NextAction, Session, Work};
-use crate::redis::command::{CommandSpec, KeyPositions, Name};
+use crate::redis::command::named;
+use crate::redis::row::Row;
 
 impl<N: SessionNode> Session<N> {
     /// Answers a request of a client that only listens, unless it is served as usual.
-    pub(super) fn answer_listener(&mut self, name: Name, request: &Request) -> bool {
-        match name {
-            Name::Quit | Name::Reset => return false,
-            Name::Ping if request.count() > 2 => return false,
-            Name::Ping => {
-                self.write_now(name as usize, |writer| write_pong_as_push(request, writer))
-            }
+    pub(super) fn answer_listener(&mut self, row: &'static Row, request: &Request) -> bool {
+        match row.spec.name {
+            "quit" | "reset" => return false,
+            "ping" if request.count() > 2 => return false,
+            "ping" => self.write_now(row.index, |writer| write_pong_as_push(request, writer)),
             _ => {
-                let command = name.row().name;
-                self.refuse(name as usize, &Refusal::WhileSubscribed { command }.into());
+                let command = row.spec.name;
+                self.refuse(row.index, &Refusal::WhileSubscribed { command }.into());
             }
         }
         true
@@ -38,7 +37,7 @@ impl<N: SessionNode> Session<N> {
 
     /// Tells the subscriber the keys of a request that is about to start.
     #[inline]
-    pub(super) fn track_keys(&mut self, name: Name, request: &Request) {
+    pub(super) fn track_keys(&mut self, row: &'static Row, request: &Request) {
         let Some(subscriber) = &mut self.state.pushes.subscriber else { return };
         let is_cached = match self.tracked {
             TrackingMode::Off => return,
@@ -46,7 +45,7 @@ impl<N: SessionNode> Session<N> {
             TrackingMode::OptIn => self.is_exception,
             TrackingMode::OptOut => !self.is_exception,
         };
-        let CommandSpec { class, keys, .. } = *name.row();
+        let CommandSpec { class, keys, .. } = row.spec;
         for key in keys.of(request).map(|at| request.word(at)) {
             if class == Class::Write {
                 subscriber.note_write(key);
@@ -59,10 +58,8 @@ impl<N: SessionNode> Session<N> {
     }
 
     /// Notes a valid `CLIENT CACHING`.
-    #[inline]
-    pub(super) fn note_caching(&mut self, name: Name, request: &Request) {
-        self.is_exception |= name == Name::Client
-            && self.tracked != TrackingMode::Off
+    pub(super) fn note_caching(&mut self, request: &Request) {
+        self.is_exception |= self.tracked != TrackingMode::Off
             && has_subcommand(request, "CACHING")
             && request.count() == 3
             && self.state.client.tracking().check_caching(request.word(2)).is_ok();
@@ -70,7 +67,7 @@ impl<N: SessionNode> Session<N> {
 
     /// Starts the request after `CLIENT CACHING`. Even a refused one uses that up. A transaction counts as one.
     pub(super) fn start_exception(&mut self, request: Request) -> NextAction {
-        let is_client = Name::find(request.name()) == Some(Name::Client);
+        let is_client = request.is(0, "CLIENT");
         let next = self.dispatch(request);
         self.is_exception =
             is_client || self.transaction.is_some() || matches!(next, NextAction::Wait(_));
@@ -99,9 +96,9 @@ impl<N: SessionNode> Session<N> {
             Ok(()) => {
                 (self.tracked, self.is_exception) = (tracking.mode, false);
                 self.state.client.set_tracking(tracking);
-                self.write_status(Name::Client, "OK");
+                self.write_status(named("client"), "OK");
             }
-            Err(why) => self.refuse(Name::Client as usize, &Refusal::OfModule(why).into()),
+            Err(why) => self.refuse(named("client").index, &Refusal::OfModule(why).into()),
         }
     }
 }

@@ -10,7 +10,7 @@ use crate::collection::tree::Entry;
 use crate::collection::{Head, Progress, Store, damaged_keys, split_page_key};
 use crate::namespace::Namespace;
 use crate::queue::{self, Message, Origin, Settings, Task, Verdict};
-use crate::redis::command::Name;
+use crate::redis::command::find;
 use crate::redis::{CommandError, Value, Words};
 use memory::{Memory, Records};
 
@@ -41,7 +41,7 @@ impl Memory {
 
     fn redis(&self, line: &str) -> Result<Value, CommandError> {
         let words: Vec<_> = line.split(' ').map(|it| Bytes::from(it.to_owned())).collect();
-        Words::new(Name::find(&words[0]).unwrap(), words).run(self)
+        Words::new(find(&words[0]).unwrap(), words).run(self)
     }
 
     fn queue(&self, task: Task) -> queue::Answer {

@@ -5,12 +5,60 @@ use std::ops::Range;
 
 use super::members::size;
 use super::sorted::scored;
-use super::{Call, Result, float};
 use crate::collection::entries::{decode_score, member_key};
 use crate::collection::{Collection, CollectionError, Kind};
 use crate::history::Event;
-use crate::redis::command::Name;
+use crate::redis::call::{Call, Result, float};
+use crate::redis::row::{Row, rows};
 use crate::redis::{CommandError, Shape, Value};
+
+pub(in crate::redis) const OF_SETS: &[Row] = rows! { Set;
+    "sdiff" -2 Read All Read "1.0.0" []
+        "Lists the members of a set that other sets lack."
+        => Run(|call| call.combine(Operation::Difference, Use::Shown));
+    "sdiffstore" -3 Write All ReadWrite "1.0.0" [DENYOOM]
+        "Stores the members of a set that other sets lack."
+        => Run(|call| call.combine(Operation::Difference, Use::Stored(Event::Sdiffstore)));
+    "sinter" -2 Read All Read "1.0.0" []
+        "Lists the members that sets share."
+        => Run(|call| call.combine(Operation::Intersection, Use::Shown));
+    "sinterstore" -3 Write All ReadWrite "1.0.0" [DENYOOM]
+        "Stores the members that sets share."
+        => Run(|call| call.combine(Operation::Intersection, Use::Stored(Event::Sinterstore)));
+    "sintercard" -3 Read CountedFirst Read "7.0.0" [MOVABLEKEYS]
+        "Counts the members that sets share."
+        => Run(|call| call.combine(Operation::Intersection, Use::Counted));
+    "sunion" -2 Read All Read "1.0.0" []
+        "Lists the members of several sets."
+        => Run(|call| call.combine(Operation::Union, Use::Shown));
+    "sunionstore" -3 Write All ReadWrite "1.0.0" [DENYOOM]
+        "Stores the members of several sets."
+        => Run(|call| call.combine(Operation::Union, Use::Stored(Event::Sunionstore)));
+};
+
+pub(in crate::redis) const OF_SORTED_SETS: &[Row] = rows! { SortedSet;
+    "zdiff" -3 Read CountedFirst Read "6.2.0" [MOVABLEKEYS]
+        "Lists the members of a sorted set that others lack."
+        => Run(|call| call.combine(Operation::Difference, Use::Shown));
+    "zdiffstore" -4 Write FirstAndCounted ReadWrite "6.2.0" [DENYOOM MOVABLEKEYS]
+        "Stores the members of a sorted set that others lack."
+        => Run(|call| call.combine(Operation::Difference, Use::Stored(Event::Zdiffstore)));
+    "zinter" -3 Read CountedFirst Read "6.2.0" [MOVABLEKEYS]
+        "Lists the members that sorted sets share."
+        => Run(|call| call.combine(Operation::Intersection, Use::Shown));
+    "zinterstore" -4 Write FirstAndCounted ReadWrite "2.0.0" [DENYOOM MOVABLEKEYS]
+        "Stores the members that sorted sets share."
+        => Run(|call| call.combine(Operation::Intersection, Use::Stored(Event::Zinterstore)));
+    "zintercard" -3 Read CountedFirst Read "7.0.0" [MOVABLEKEYS]
+        "Counts the members that sorted sets share."
+        => Run(|call| call.combine(Operation::Intersection, Use::Counted));
+    "zunion" -3 Read CountedFirst Read "6.2.0" [MOVABLEKEYS]
+        "Lists the members of several sorted sets."
+        => Run(|call| call.combine(Operation::Union, Use::Shown));
+    "zunionstore" -4 Write FirstAndCounted ReadWrite "2.0.0" [DENYOOM MOVABLEKEYS]
+        "Stores the members of several sorted sets."
+        => Run(|call| call.combine(Operation::Union, Use::Stored(Event::Zunionstore)));
+};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Operation {
@@ -42,24 +90,11 @@ struct Options {
 }
 
 impl<'s> Call<'s> {
-    pub(super) fn combine(self) -> Result {
-        use Operation::{Difference, Intersection, Union};
-        let (operation, usage) = match self.name {
-            Name::Sunion | Name::Zunion => (Union, Use::Shown),
-            Name::Sinter | Name::Zinter => (Intersection, Use::Shown),
-            Name::Sdiff | Name::Zdiff => (Difference, Use::Shown),
-            Name::Sunionstore => (Union, Use::Stored(Event::Sunionstore)),
-            Name::Zunionstore => (Union, Use::Stored(Event::Zunionstore)),
-            Name::Sinterstore => (Intersection, Use::Stored(Event::Sinterstore)),
-            Name::Zinterstore => (Intersection, Use::Stored(Event::Zinterstore)),
-            Name::Sdiffstore => (Difference, Use::Stored(Event::Sdiffstore)),
-            Name::Zdiffstore => (Difference, Use::Stored(Event::Zdiffstore)),
-            _ => (Intersection, Use::Counted),
-        };
+    fn combine(self, operation: Operation, usage: Use) -> Result {
         let keys = self.input_keys(usage)?;
         // Redis looks at the keys of sorted sets before the options, and at those of plain sets after them.
         let early =
-            (self.kind() == Kind::Set).then(|| self.options(keys.end, &mut [], (operation, usage)));
+            (self.kind == Kind::Set).then(|| self.options(keys.end, &mut [], (operation, usage)));
         let early = early.transpose()?;
         let mut inputs = keys.clone().map(|at| self.input(at)).collect::<Result<Vec<_>>>()?;
         let options =
@@ -69,7 +104,7 @@ impl<'s> Call<'s> {
             Use::Counted if options.limit > 0 => Ok(options.limit.min(members.len() as u64).into()),
             Use::Counted => Ok(Value::count(members.len())),
             Use::Stored(event) => self.store_members(event, &members),
-            Use::Shown if self.kind() == Kind::Set => {
+            Use::Shown if self.kind == Kind::Set => {
                 Ok(Value::shaped(Shape::Set, members.into_iter().map(|it| it.0)))
             }
             Use::Shown => {
@@ -81,9 +116,9 @@ impl<'s> Call<'s> {
 
     /// Replaces the first key by these members.
     pub(super) fn store_members(self, event: Event, members: &[(Vec<u8>, f64)]) -> Result {
-        let mut target = self.store.replace(&self.words[1], self.kind())?;
+        let mut target = self.store.replace(&self.words[1], self.kind)?;
         for (member, score) in members {
-            match self.kind() {
+            match self.kind {
                 Kind::Set => _ = target.put(&member_key(member), b"")?,
                 _ => target.set_score(member, *score)?,
             }
@@ -95,14 +130,14 @@ impl<'s> Call<'s> {
     /// The indices of the keys that are combined.
     fn input_keys(self, usage: Use) -> Result<Range<usize>> {
         let at = if matches!(usage, Use::Stored(_)) { 2 } else { 1 };
-        let (count, too_many) = match (self.kind(), usage) {
+        let (count, too_many) = match (self.kind, usage) {
             (Kind::Set, Use::Counted) => (
                 self.at_least(1, at, "numkeys should be greater than 0")?,
                 CommandError::TooManyKeys,
             ),
             (Kind::Set, _) => return Ok(at..self.count()),
             _ if self.integer(at)? < 1 => {
-                let name = self.name.row().name;
+                let name = self.row.spec.name;
                 return Err(CommandError::Coded(
                     "ERR",
                     format!("at least 1 input key is needed for '{name}' command"),
@@ -115,11 +150,11 @@ impl<'s> Call<'s> {
     }
 
     fn input(self, at: usize) -> Result<Input<'s>> {
-        let (set, kind) = match self.store.open(&self.words[at], self.kind()) {
+        let (set, kind) = match self.store.open(&self.words[at], self.kind) {
             Err(CollectionError::WrongType) => {
                 (self.store.open(&self.words[at], Kind::Set)?, Kind::Set)
             }
-            opened => (opened?, self.kind()),
+            opened => (opened?, self.kind),
         };
         Ok(Input { set, kind, weight: 1.0 })
     }

@@ -4,10 +4,12 @@ use std::ops::Range;
 use std::time::Duration;
 
 use bytes::Bytes;
+use peer_ring_fronts::KeyPositions;
 
-use super::{Result, Words, float};
 use crate::redis::CommandError;
-use crate::redis::command::{KeyPositions, Name};
+use crate::redis::Words;
+use crate::redis::call::{Call, Result, float};
+use crate::redis::row::Row;
 use crate::redis::times::integer;
 
 /// The options of `XREAD` or `XREADGROUP`.
@@ -21,38 +23,13 @@ pub struct Read {
     timeout: Option<Duration>,
 }
 
-/// Whether the command may wait.
-pub fn may_block(name: Name) -> bool {
-    use Name::{
-        Blmove, Blmpop, Blpop, Brpop, Brpoplpush, Bzmpop, Bzpopmax, Bzpopmin, Xread, Xreadgroup,
-    };
-    matches!(
-        name,
-        Blpop
-            | Brpop
-            | Blmove
-            | Brpoplpush
-            | Blmpop
-            | Bzpopmin
-            | Bzpopmax
-            | Bzmpop
-            | Xread
-            | Xreadgroup
-    )
-}
-
-/// Whether the command may wait, or can run on its keys one by one.
-pub fn takes_attempts(name: Name) -> bool {
-    may_block(name) || matches!(name, Name::Lmpop | Name::Zmpop)
-}
-
 /// How long the command waits; `None` if it does not. Zero is for ever.
-pub fn timeout(name: Name, words: &[Bytes]) -> Result<Option<Duration>> {
-    let word = match name {
-        Name::Xread | Name::Xreadgroup => return Ok(Read::parse(name, words)?.timeout),
-        Name::Blmpop | Name::Bzmpop => &words[1],
-        _ if may_block(name) => &words[words.len() - 1],
-        _ => return Ok(None),
+pub fn timeout(row: &'static Row, words: &[Bytes]) -> Result<Option<Duration>> {
+    let word = match row.spec.keys {
+        _ if !row.may_block() => return Ok(None),
+        KeyPositions::Streams => return Ok(Read::parse(row, words)?.timeout),
+        KeyPositions::Counted => &words[1],
+        _ => &words[words.len() - 1],
     };
     let seconds =
         float(word).ok_or(CommandError::Said("timeout is not a float or out of range"))?;
@@ -64,13 +41,13 @@ pub fn timeout(name: Name, words: &[Bytes]) -> Result<Option<Duration>> {
 }
 
 /// The command once for each of its keys; `None` if it needs them together.
-pub fn one_by_one(name: Name, whole: &Words) -> Option<Vec<Words>> {
+pub fn one_by_one(row: &'static Row, whole: &Words) -> Option<Vec<Words>> {
     let Words { words, keys, .. } = whole;
     let (first, count) = (*keys.first()? as usize, keys.len());
     let (before, after) = (&words[..first], &words[first + count..]);
     let one = |at: usize| {
         let mut own = [before, &words[first + at..=first + at]].concat();
-        match name.row().keys {
+        match row.spec.keys {
             KeyPositions::AllButLast => own.extend_from_slice(after),
             KeyPositions::Streams => own.push(after.get(at)?.clone()),
             KeyPositions::Counted | KeyPositions::CountedFirst => {
@@ -79,16 +56,38 @@ pub fn one_by_one(name: Name, whole: &Words) -> Option<Vec<Words>> {
             }
             _ => return None,
         }
-        Some(Words::new(name, own))
+        Some(Words::new(row, own))
     };
     (0..count).map(one).collect()
 }
 
+impl Call<'_> {
+    /// Parses `numkeys key ... END [COUNT count]`, where `END` is one of `ends`. Returns the indices of the keys,
+    /// whether it is the second end, and the count.
+    pub(super) fn many_pops(self, ends: [&str; 2]) -> Result<(Range<usize>, bool, u64)> {
+        let at = if self.row.may_block() { 2 } else { 1 };
+        let keys = self.at_least(1, at, "numkeys should be greater than 0")?;
+        let end_at = usize::try_from(keys).unwrap_or(usize::MAX).saturating_add(at + 1);
+        let is_second = self.either(end_at, ends)?;
+        let count = match self.count() - end_at {
+            1 => 1,
+            3.. if self.is(end_at + 1, "COUNT") => {
+                self.at_least(1, end_at + 2, "count should be greater than 0")?
+            }
+            _ => return Err(CommandError::Syntax),
+        };
+        if self.count() - end_at > 3 {
+            return Err(CommandError::Syntax);
+        }
+        timeout(self.row, self.words).map(|_| (at + 1..end_at, is_second, count))
+    }
+}
+
 impl Read {
-    pub fn parse(name: Name, words: &[Bytes]) -> Result<Self> {
+    pub fn parse(row: &'static Row, words: &[Bytes]) -> Result<Self> {
         let mut read =
             Self { keys: 0..0, group: None, count: u64::MAX, needs_acks: true, timeout: None };
-        let (is_of_group, mut at) = (name == Name::Xreadgroup, 1);
+        let (is_of_group, mut at) = (row.writes(), 1);
         let misplaced = |option| {
             let text = format!(
                 "The {option} option is only supported by XREADGROUP. You called XREAD instead."

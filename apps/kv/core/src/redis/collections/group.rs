@@ -8,10 +8,11 @@ use serde::{Deserialize, Serialize};
 
 use super::pending::Pending;
 use super::stream::{Id, Meta, entries, first_of, length};
-use super::{Call, Result};
 use crate::collection::Collection;
 use crate::collection::entries::{EntryKey, decode, encode, key_of};
 use crate::history::Event;
+use crate::redis::call::{Call, Result};
+use crate::redis::row::{Row, rows};
 use crate::redis::{CommandError, Shape, Value};
 
 const GROUP_HELP: [&str; 5] = [
@@ -23,6 +24,15 @@ const GROUP_HELP: [&str; 5] = [
 ];
 const INFO_HELP: [&str; 3] =
     ["XINFO STREAM key [FULL [COUNT count]]", "XINFO GROUPS key", "XINFO CONSUMERS key group"];
+
+pub(in crate::redis) const ROWS: &[Row] = rows! { Stream;
+    "xgroup" -2 Write Second Write "5.0.0" []
+        "Manages the groups of a stream, and their consumers."
+        => Run(|call| call.manage_group()), drains(false);
+    "xinfo" -2 Read Second Read "5.0.0" []
+        "Describes a stream, its groups or their consumers."
+        => Run(|call| call.describe());
+};
 
 /// A group of a stream.
 #[derive(Serialize, Deserialize)]
@@ -44,7 +54,7 @@ pub(super) struct Extent {
 }
 
 impl Call<'_> {
-    pub(super) fn manage_group(self) -> Result {
+    fn manage_group(self) -> Result {
         let given = self.words[1].to_ascii_uppercase();
         let (name, counts) = match &given[..] {
             b"CREATE" => ("xgroup|create", 5..=usize::MAX),
@@ -135,7 +145,7 @@ impl Call<'_> {
     }
 
     /// `XINFO`.
-    pub(super) fn describe(self) -> Result {
+    fn describe(self) -> Result {
         let given = self.words[1].to_ascii_uppercase();
         match (&given[..], self.count()) {
             (b"STREAM", 3..) | (b"GROUPS", 3) | (b"CONSUMERS", 4) => {}

@@ -2,54 +2,119 @@
 
 use std::ops::{ControlFlow, Range};
 
-use super::{Call, Result, blocking, ranks};
+use super::blocking;
 use crate::collection::Collection;
 use crate::history::Event;
-use crate::redis::command::Name;
+use crate::redis::call::{Call, Result, ranks};
+use crate::redis::row::{Row, rows};
 use crate::redis::{CommandError, Value};
 
 const ENDS: [&str; 2] = ["LEFT", "RIGHT"];
 
-impl Call<'_> {
-    pub(super) fn on_list(self) -> Result {
-        match self.name {
-            Name::Lpush | Name::Lpushx => self.push(false),
-            Name::Rpush | Name::Rpushx => self.push(true),
-            Name::Lpop | Name::Rpop => self.pop(self.name == Name::Rpop),
-            Name::Blpop | Name::Brpop => {
-                blocking::timeout(self.name, self.words)?;
-                self.pop_first(1..self.count() - 1, self.name == Name::Brpop, None)
-            }
-            Name::Lmpop | Name::Blmpop => {
-                let (keys, is_right, count) = self.many_pops(ENDS)?;
-                self.pop_first(keys, is_right, Some(count))
-            }
-            Name::Lmove | Name::Blmove => {
-                self.move_one(self.either(3, ENDS)?, self.either(4, ENDS)?)
-            }
-            Name::Rpoplpush | Name::Brpoplpush => self.move_one(true, false),
-            Name::Llen => Ok(self.open(1)?.len().into()),
-            Name::Lindex => self.index(),
-            Name::Lset => self.set_element(),
-            Name::Lrange => {
-                let (from, to, mut list) = (self.integer(2)?, self.integer(3)?, self.open(1)?);
-                let ranks = ranks(from, to, list.len());
-                Ok(list.entries(ranks)?.into_iter().map(|(_, element)| element).collect())
-            }
-            Name::Ltrim => self.trim_list(),
-            Name::Lrem => self.remove_elements(),
-            Name::Linsert => self.insert_element(),
-            _ => self.positions(),
-        }
-    }
+pub(in crate::redis) const ROWS: &[Row] = rows! { List;
+    "blmove" 6 Write Two ReadWrite "6.2.0" [DENYOOM NOSCRIPT BLOCKING]
+        "Waits for an element of a list, and moves it to another list."
+        => Run(|call| call.move_between_ends()), drains(true);
+    "blmpop" -5 Write Counted ReadWrite "7.0.0" [BLOCKING MOVABLEKEYS]
+        "Waits for elements of the first of several lists, and takes them."
+        => Run(|call| call.pop_many());
+    "blpop" -3 Write AllButLast ReadWrite "2.0.0" [NOSCRIPT BLOCKING]
+        "Waits for the first element of a list, and takes it."
+        => Run(|call| call.pop_or_wait(false));
+    "brpop" -3 Write AllButLast ReadWrite "2.0.0" [NOSCRIPT BLOCKING]
+        "Waits for the last element of a list, and takes it."
+        => Run(|call| call.pop_or_wait(true));
+    "brpoplpush" 4 Write Two ReadWrite "2.2.0" [DENYOOM NOSCRIPT BLOCKING]
+        "Waits for the last element of a list, and moves it to the front of another."
+        => Run(|call| call.move_one(true, false)), drains(true);
+    "lindex" 3 Read First Read "1.0.0" []
+        "Reads an element of a list."
+        => Run(|call| call.index());
+    "linsert" 5 Write First Write "2.2.0" [DENYOOM]
+        "Puts an element beside another."
+        => Run(|call| call.insert_element());
+    "llen" 2 Read First Read "1.0.0" [FAST]
+        "Counts the elements of a list."
+        => Run(|call| Ok(call.open(1)?.len().into()));
+    "lmove" 5 Write Two ReadWrite "6.2.0" [DENYOOM]
+        "Moves an element from an end of one list to an end of another."
+        => Run(|call| call.move_between_ends()), drains(true);
+    "lmpop" -4 Write CountedFirst ReadWrite "7.0.0" [MOVABLEKEYS]
+        "Takes elements of the first of several lists."
+        => Run(|call| call.pop_many()), tries_keys_in_turn();
+    "lpop" -2 Write First ReadWrite "1.0.0" [FAST]
+        "Takes the first elements of a list."
+        => Run(|call| call.pop(false)), runs_together();
+    "lpos" -3 Read First Read "6.0.6" []
+        "Finds elements in a list."
+        => Run(|call| call.positions());
+    "lpush" -3 Write First Write "1.0.0" [DENYOOM FAST]
+        "Puts elements at the front of a list."
+        => Run(|call| call.push(false, IfMissing::Create)), runs_together();
+    "lpushx" -3 Write First Write "2.2.0" [DENYOOM FAST]
+        "Puts elements at the front of a list that exists."
+        => Run(|call| call.push(false, IfMissing::Skip));
+    "lrange" 4 Read First Read "1.0.0" []
+        "Reads a part of a list."
+        => Run(|call| call.read_elements());
+    "lrem" 4 Write First Write "1.0.0" []
+        "Removes equal elements from a list."
+        => Run(|call| call.remove_elements());
+    "lset" 4 Write First Write "1.0.0" [DENYOOM]
+        "Replaces an element of a list."
+        => Run(|call| call.set_element());
+    "ltrim" 4 Write First Write "1.0.0" []
+        "Cuts a list down to a part of it."
+        => Run(|call| call.trim_list());
+    "rpop" -2 Write First ReadWrite "1.0.0" [FAST]
+        "Takes the last elements of a list."
+        => Run(|call| call.pop(true)), runs_together();
+    "rpoplpush" 3 Write Two ReadWrite "1.2.0" [DENYOOM]
+        "Moves the last element of a list to the front of another."
+        => Run(|call| call.move_one(true, false)), drains(true);
+    "rpush" -3 Write First Write "1.0.0" [DENYOOM FAST]
+        "Puts elements at the end of a list."
+        => Run(|call| call.push(true, IfMissing::Create)), runs_together();
+    "rpushx" -3 Write First Write "2.2.0" [DENYOOM FAST]
+        "Puts elements at the end of a list that exists."
+        => Run(|call| call.push(true, IfMissing::Skip));
+};
 
-    fn push(self, is_right: bool) -> Result {
+/// What a push does if there is no list.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum IfMissing {
+    Create,
+    Skip,
+}
+
+impl Call<'_> {
+    fn push(self, is_right: bool, if_missing: IfMissing) -> Result {
         let mut list = self.open(1)?;
-        if list.exists() || matches!(self.name, Name::Lpush | Name::Rpush) {
+        if list.exists() || if_missing == IfMissing::Create {
             self.words[2..].iter().try_for_each(|element| push(&mut list, is_right, element))?;
         }
         let length = list.len();
         self.finish(list, length)
+    }
+
+    fn read_elements(self) -> Result {
+        let (from, to, mut list) = (self.integer(2)?, self.integer(3)?, self.open(1)?);
+        let ranks = ranks(from, to, list.len());
+        Ok(list.entries(ranks)?.into_iter().map(|(_, element)| element).collect())
+    }
+
+    fn pop_or_wait(self, is_right: bool) -> Result {
+        blocking::timeout(self.row, self.words)?;
+        self.pop_first(1..self.count() - 1, is_right, None)
+    }
+
+    fn pop_many(self) -> Result {
+        let (keys, is_right, count) = self.many_pops(ENDS)?;
+        self.pop_first(keys, is_right, Some(count))
+    }
+
+    fn move_between_ends(self) -> Result {
+        self.move_one(self.either(3, ENDS)?, self.either(4, ENDS)?)
     }
 
     fn pop(self, is_right: bool) -> Result {
@@ -82,7 +147,7 @@ impl Call<'_> {
     }
 
     fn move_one(self, from_right: bool, to_right: bool) -> Result {
-        blocking::timeout(self.name, self.words)?;
+        blocking::timeout(self.row, self.words)?;
         let mut source = self.open(1)?;
         let Some(element) = pop(&mut source, from_right, 1)?.pop() else { return Ok(Value::Null) };
         let mut target = (self.words[1] != self.words[2]).then(|| self.open(2)).transpose()?;

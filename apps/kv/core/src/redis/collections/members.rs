@@ -5,12 +5,12 @@ use std::ops::ControlFlow;
 
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use super::{Call, Result};
 use crate::collection::entries::{decode_score, hash_key, member_key, split_member_key};
 use crate::collection::tree::Entry;
 use crate::collection::{Collection, CollectionError, Kind};
 use crate::glob;
 use crate::history::Event;
+use crate::redis::call::{Call, Result};
 use crate::redis::{CommandError, Shape, Value};
 
 /// A collection of up to so many members is scanned at once, as in Redis.
@@ -22,7 +22,7 @@ const DRAWN_MAX: u64 = 1_000_000;
 impl Call<'_> {
     /// All members with their values, in the order of their bytes.
     pub(super) fn all_members(self) -> Result<Vec<Entry>> {
-        let mut all = self.members_of(&mut self.open(1)?, self.kind())?;
+        let mut all = self.members_of(&mut self.open(1)?, self.kind)?;
         all.sort_unstable();
         Ok(all)
     }
@@ -56,7 +56,7 @@ impl Call<'_> {
         let (mut collection, mut removed) = (self.open(1)?, 0_u64);
         collection.prefetch(self.words[2..].iter().map(|it| member_key(it)))?;
         for member in &self.words[2..] {
-            removed += u64::from(match self.kind() {
+            removed += u64::from(match self.kind {
                 Kind::SortedSet => collection.remove_scored(member)?,
                 _ => collection.remove(&member_key(member))?.is_some(),
             });
@@ -82,7 +82,7 @@ impl Call<'_> {
                 _ => return Err(CommandError::Syntax),
             }
         }
-        let size = size(&collection, self.kind());
+        let size = size(&collection, self.kind);
         let count =
             if size <= SCANNED_WHOLE_MAX { size } else { count.cast_unsigned().min(SCANNED_MAX) };
         let start =
@@ -109,8 +109,8 @@ impl Call<'_> {
     /// `HRANDFIELD`, `SRANDMEMBER` and `ZRANDMEMBER`.
     pub(super) fn random_members(self) -> Result {
         let count = (self.count() > 2).then(|| self.integer(2)).transpose()?;
-        let option = if self.kind() == Kind::Hash { "WITHVALUES" } else { "WITHSCORES" };
-        let has_values = self.kind() != Kind::Set && self.is(3, option);
+        let option = if self.kind == Kind::Hash { "WITHVALUES" } else { "WITHSCORES" };
+        let has_values = self.kind != Kind::Set && self.is(3, option);
         if self.count() > 3 + usize::from(has_values) {
             return Err(CommandError::Syntax);
         }
@@ -127,9 +127,9 @@ impl Call<'_> {
 
     /// Draws so many distinct members. With a negative count, they may repeat.
     pub(super) fn draw(self, collection: &mut Collection<'_>, count: i64) -> Result<Vec<Entry>> {
-        let size = size(collection, self.kind());
+        let size = size(collection, self.kind);
         if size == 0 || u64::try_from(count).is_ok_and(|count| count >= size) {
-            return self.members_of(collection, self.kind());
+            return self.members_of(collection, self.kind);
         }
         if count.unsigned_abs() > DRAWN_MAX {
             return Err(CommandError::Said("value is out of range"));
@@ -155,7 +155,7 @@ impl Call<'_> {
 
     /// A member's value in a reply.
     fn shown(self, value: Vec<u8>) -> Option<Value> {
-        match self.kind() {
+        match self.kind {
             Kind::SortedSet => Some(decode_score(&value).into()),
             Kind::Set => None,
             _ => Some(value.into()),

@@ -9,16 +9,38 @@ use serde::{Deserialize, Serialize};
 use super::blocking::Read;
 use super::group::{Extent, Group};
 use super::stream::{Id, Meta, after, between, entries, entry_key, first_of, shown};
-use super::{Call, Result};
 use crate::collection::Collection;
 use crate::collection::entries::{decode, encode};
 use crate::history::Event;
+use crate::redis::call::{Call, Result};
+use crate::redis::row::{Row, rows};
 use crate::redis::{CommandError, Shape, Value};
 
 /// A read without `COUNT` in a group gets at most so many entries, since each takes a write.
 const DELIVERED_MAX: u64 = 10_000;
 /// `XAUTOCLAIM` looks at so many entries for each that it may claim.
 const LOOKS_A_CLAIM: u64 = 10;
+
+pub(in crate::redis) const ROWS: &[Row] = rows! { Stream;
+    "xack" -4 Write First Write "5.0.0" [FAST]
+        "Acknowledges entries for a group."
+        => Run(|call| call.acknowledge()), runs_together();
+    "xautoclaim" -6 Write First ReadWrite "6.2.0" [FAST]
+        "Gives a consumer the entries that others have left idle."
+        => Run(|call| call.claim_idle());
+    "xclaim" -6 Write First ReadWrite "5.0.0" [FAST]
+        "Gives a consumer these pending entries."
+        => Run(|call| call.claim());
+    "xpending" -3 Read First Read "5.0.0" []
+        "Lists what a group has not acknowledged."
+        => Run(|call| call.list_pending());
+    "xread" -4 Read Streams Read "5.0.0" [BLOCKING MOVABLEKEYS]
+        "Reads the later entries of streams, and may wait for them."
+        => Run(|call| call.read_streams());
+    "xreadgroup" -7 Write Streams ReadWrite "5.0.0" [BLOCKING MOVABLEKEYS]
+        "Delivers entries to a consumer of a group, and may wait for them."
+        => Run(|call| call.read_streams()), runs_together();
+};
 
 /// An entry that was delivered to a group, and not acknowledged.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -41,8 +63,8 @@ struct Delivery<'s> {
 
 impl<'s> Call<'s> {
     /// `XREAD` and `XREADGROUP`.
-    pub(super) fn read_streams(self) -> Result {
-        let read = Read::parse(self.name, self.words)?;
+    fn read_streams(self) -> Result {
+        let read = Read::parse(self.row, self.words)?;
         // Redis checks every stream before it reads the first.
         let mut starts = Vec::new();
         for at in read.keys.clone() {
@@ -98,7 +120,7 @@ impl<'s> Call<'s> {
         Ok(if replies.is_empty() { Value::NullArray } else { Value::Shaped(Shape::Keyed, replies) })
     }
 
-    pub(super) fn acknowledge(self) -> Result {
+    fn acknowledge(self) -> Result {
         let mut stream = self.open(1)?;
         let Some(group) = Group::find(&mut stream, &self.words[2])? else {
             return Ok(false.into());
@@ -113,7 +135,7 @@ impl<'s> Call<'s> {
         self.finish(stream, count)
     }
 
-    pub(super) fn list_pending(self) -> Result {
+    fn list_pending(self) -> Result {
         let has_idle = self.is(3, "IDLE");
         let at = if has_idle { 5 } else { 3 };
         let (idle, count, ids) = match self.count() {
@@ -162,7 +184,7 @@ impl<'s> Call<'s> {
     }
 
     /// `XCLAIM`.
-    pub(super) fn claim(self) -> Result {
+    fn claim(self) -> Result {
         let mut delivery = self.delivery(self.open(1)?, 1, 2)?;
         let number = |at, problem| self.integer(at).or(Err(CommandError::Said(problem)));
         let idle = number(4, "Invalid min-idle-time argument for XCLAIM")?.max(0).cast_unsigned();
@@ -227,7 +249,7 @@ impl<'s> Call<'s> {
     }
 
     /// `XAUTOCLAIM`.
-    pub(super) fn claim_idle(self) -> Result {
+    fn claim_idle(self) -> Result {
         let idle = self
             .integer(4)
             .or(Err(CommandError::Said("Invalid min-idle-time argument for XAUTOCLAIM")))?;

@@ -3,15 +3,54 @@
 use std::ops::Range;
 
 use super::sorted::{read, scored, take};
-use super::{Call, Result, ranks};
 use crate::collection::Collection;
 use crate::collection::entries::{score_key, split_score_key};
 use crate::history::Event;
-use crate::redis::command::Name;
+use crate::redis::call::{Call, Result, ranks};
+use crate::redis::row::{Row, rows};
 use crate::redis::{CommandError, Value};
 
 /// A removal of more members than this, and than it leaves, writes the set anew from those that are left.
 const REMOVED_IN_PLACE_MAX: u64 = 1_000;
+
+pub(in crate::redis) const ROWS: &[Row] = rows! { SortedSet;
+    "zcount" 4 Read First Read "2.0.0" [FAST]
+        "Counts the members between two scores."
+        => Run(|call| call.count_range(By::Score));
+    "zlexcount" 4 Read First Read "2.8.9" [FAST]
+        "Counts the members between two strings."
+        => Run(|call| call.count_range(By::Bytes));
+    "zrange" -4 Read First Read "1.2.0" []
+        "Reads a part of a sorted set."
+        => Run(|call| call.read_range(None, None));
+    "zrangebylex" -4 Read First Read "2.8.9" []
+        "Reads the members between two strings."
+        => Run(|call| call.read_range(Some(By::Bytes), Some(false)));
+    "zrangebyscore" -4 Read First Read "1.0.5" []
+        "Reads the members between two scores."
+        => Run(|call| call.read_range(Some(By::Score), Some(false)));
+    "zrangestore" -5 Write Two ReadWrite "6.2.0" [DENYOOM]
+        "Stores a part of a sorted set."
+        => Run(|call| call.read_range(None, None));
+    "zremrangebylex" 4 Write First Write "2.8.9" []
+        "Removes the members between two strings."
+        => Run(|call| call.remove_range(By::Bytes, Event::Zremrangebylex));
+    "zremrangebyrank" 4 Write First Write "2.0.0" []
+        "Removes the members between two ranks."
+        => Run(|call| call.remove_range(By::Rank, Event::Zremrangebyrank));
+    "zremrangebyscore" 4 Write First Write "1.2.0" []
+        "Removes the members between two scores."
+        => Run(|call| call.remove_range(By::Score, Event::Zremrangebyscore));
+    "zrevrange" -4 Read First Read "1.2.0" []
+        "Reads a part of a sorted set backwards."
+        => Run(|call| call.read_range(Some(By::Rank), Some(true)));
+    "zrevrangebylex" -4 Read First Read "2.8.9" []
+        "Reads the members between two strings backwards."
+        => Run(|call| call.read_range(Some(By::Bytes), Some(true)));
+    "zrevrangebyscore" -4 Read First Read "2.2.0" []
+        "Reads the members between two scores backwards."
+        => Run(|call| call.read_range(Some(By::Score), Some(true)));
+};
 
 /// What the ends of a range are.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -39,23 +78,6 @@ enum Edge<'w> {
 }
 
 impl<'s> Call<'s> {
-    pub(super) fn on_range(self) -> Result {
-        let (by, is_reversed) = match self.name {
-            Name::Zrange | Name::Zrangestore => (None, None),
-            Name::Zrevrange => (Some(By::Rank), Some(true)),
-            Name::Zrangebyscore => (Some(By::Score), Some(false)),
-            Name::Zrevrangebyscore => (Some(By::Score), Some(true)),
-            Name::Zrangebylex => (Some(By::Bytes), Some(false)),
-            Name::Zrevrangebylex => (Some(By::Bytes), Some(true)),
-            Name::Zcount => return self.count_range(By::Score),
-            Name::Zlexcount => return self.count_range(By::Bytes),
-            Name::Zremrangebyrank => return self.remove_range(By::Rank, Event::Zremrangebyrank),
-            Name::Zremrangebyscore => return self.remove_range(By::Score, Event::Zremrangebyscore),
-            _ => return self.remove_range(By::Bytes, Event::Zremrangebylex),
-        };
-        self.read_range(by, is_reversed)
-    }
-
     fn count_range(self, by: By) -> Result {
         let ranks = self.span(by, [2, 3])?.ranks(&mut self.open(1)?)?;
         Ok((ranks.end - ranks.start).into())
@@ -68,7 +90,7 @@ impl<'s> Call<'s> {
         let left = set.members() - count;
         // Each member that goes is looked up by itself. If few stay, they are copied, and the sweep frees the old pages.
         if count > 0 && left == 0 || count > left.max(REMOVED_IN_PLACE_MAX) {
-            let mut kept = self.store.replace(&self.words[1], self.kind())?;
+            let mut kept = self.store.replace(&self.words[1], self.kind)?;
             for part in [0..ranks.start, ranks.end..set.members()] {
                 for (member, score) in read(&mut set, part)? {
                     kept.set_score(&member, score)?;
@@ -83,9 +105,9 @@ impl<'s> Call<'s> {
         self.finish(set, count)
     }
 
-    /// What the command's name has not settled, its options may.
+    /// What the command's name has not settled, its options may. One that writes stores the range.
     fn read_range(self, mut by: Option<By>, mut is_reversed: Option<bool>) -> Result {
-        let stores = self.name == Name::Zrangestore;
+        let stores = self.row.writes();
         let key = 1 + usize::from(stores);
         let (mut has_scores, mut offset, mut limit, mut at) = (false, 0, -1, key + 3);
         while at < self.count() {

@@ -1,30 +1,45 @@
 //! Sets.
 
-use super::{Call, Result};
 use crate::collection::entries::member_key;
 use crate::history::Event;
-use crate::redis::command::Name;
+use crate::redis::call::{Call, Result};
+use crate::redis::row::{Row, rows};
 use crate::redis::{CommandError, Shape, Value};
 
-impl Call<'_> {
-    pub(super) fn on_set(self) -> Result {
-        match self.name {
-            Name::Sadd => self.add_members(),
-            Name::Srem => self.remove_members(Event::Srem),
-            Name::Scard => Ok(self.open(1)?.len().into()),
-            Name::Sismember => Ok(self.open(1)?.contains(&member_key(&self.words[2]))?.into()),
-            Name::Smismember => self.each_member(|value| value.is_some().into()),
-            Name::Smembers => {
-                Ok(Value::shaped(Shape::Set, self.all_members()?.into_iter().map(|it| it.0)))
-            }
-            Name::Spop => self.pop_members(),
-            Name::Srandmember => self.random_members(),
-            Name::Smove => self.move_member(),
-            Name::Sscan => self.scan_members(),
-            _ => self.combine(),
-        }
-    }
+pub(in crate::redis) const ROWS: &[Row] = rows! { Set;
+    "sadd" -3 Write First Write "1.0.0" [DENYOOM FAST]
+        "Adds members to a set."
+        => Run(|call| call.add_members()), runs_together();
+    "scard" 2 Read First Read "1.0.0" [FAST]
+        "Counts the members of a set."
+        => Run(|call| Ok(call.open(1)?.len().into()));
+    "sismember" 3 Read First Read "1.0.0" [FAST]
+        "Tells whether a set has a member."
+        => Run(|call| Ok(call.open(1)?.contains(&member_key(&call.words[2]))?.into()));
+    "smembers" 2 Read First Read "1.0.0" []
+        "Lists a whole set."
+        => Run(|call| Ok(Value::shaped(Shape::Set, call.all_members()?.into_iter().map(|it| it.0))));
+    "smismember" -3 Read First Read "6.2.0" [FAST]
+        "Tells which of several members a set has."
+        => Run(|call| call.each_member(|value| value.is_some().into()));
+    "smove" 4 Write Two ReadWrite "1.0.0" [FAST]
+        "Moves a member to another set."
+        => Run(|call| call.move_member());
+    "spop" -2 Write First ReadWrite "1.0.0" [FAST]
+        "Draws members of a set, and removes them."
+        => Run(|call| call.pop_members());
+    "srandmember" -2 Read First Read "1.0.0" []
+        "Draws members of a set."
+        => Run(|call| call.random_members());
+    "srem" -3 Write First Write "1.0.0" [FAST]
+        "Removes members from a set."
+        => Run(|call| call.remove_members(Event::Srem)), runs_together();
+    "sscan" -3 Read First Read "2.8.0" []
+        "Lists a set, page by page."
+        => Run(|call| call.scan_members());
+};
 
+impl Call<'_> {
     fn add_members(self) -> Result {
         let (mut set, mut added) = (self.open(1)?, 0_u64);
         set.prefetch(self.words[2..].iter().map(|it| member_key(it)))?;

@@ -2,61 +2,104 @@
 
 use std::ops::Range;
 
-use super::{Call, Result, blocking, float};
+use peer_ring_fronts::Request;
+use peer_ring_fronts::resp::spec::Need;
+
+use super::blocking;
 use crate::collection::Collection;
 use crate::collection::entries::{decode_score, member_key, score_key, split_score_key};
 use crate::history::Event;
-use crate::redis::command::Name;
+use crate::redis::call::{Call, Result, float};
+use crate::redis::row::{Row, rows};
 use crate::redis::{CommandError, Shape, Value};
 
 /// A member with its score.
 pub(super) type Scored = (Vec<u8>, f64);
 
+pub(in crate::redis) const ROWS: &[Row] = rows! { SortedSet;
+    "bzmpop" -5 Write Counted ReadWrite "7.0.0" [BLOCKING MOVABLEKEYS]
+        "Waits for members of the first of several sorted sets, and takes them."
+        => Run(|call| call.pop_many_scored());
+    "bzpopmax" -3 Write AllButLast ReadWrite "5.0.0" [NOSCRIPT BLOCKING FAST]
+        "Waits for the member with the highest score, and takes it."
+        => Run(|call| call.pop_scored_or_wait(true));
+    "bzpopmin" -3 Write AllButLast ReadWrite "5.0.0" [NOSCRIPT BLOCKING FAST]
+        "Waits for the member with the lowest score, and takes it."
+        => Run(|call| call.pop_scored_or_wait(false));
+    "zadd" -4 Write First Write "1.2.0" [DENYOOM FAST]
+        "Adds members to a sorted set, or changes their scores."
+        => Run(|call| call.add_scored(false)), runs_together(), rights_by(zadd_needs);
+    "zcard" 2 Read First Read "1.2.0" [FAST]
+        "Counts the members of a sorted set."
+        => Run(|call| Ok(call.open(1)?.members().into()));
+    "zincrby" 4 Write First ReadWrite "1.2.0" [DENYOOM FAST]
+        "Adds to a member's score."
+        => Run(|call| call.add_scored(true));
+    "zmpop" -4 Write CountedFirst ReadWrite "7.0.0" [MOVABLEKEYS]
+        "Takes members of the first of several sorted sets."
+        => Run(|call| call.pop_many_scored()), tries_keys_in_turn();
+    "zmscore" -3 Read First Read "6.2.0" [FAST]
+        "Reads several scores."
+        => Run(|call| call.each_member(|score| score.as_deref().map(decode_score).into()));
+    "zpopmax" -2 Write First ReadWrite "5.0.0" [FAST]
+        "Takes the members with the highest scores."
+        => Run(|call| call.pop_scored(true));
+    "zpopmin" -2 Write First ReadWrite "5.0.0" [FAST]
+        "Takes the members with the lowest scores."
+        => Run(|call| call.pop_scored(false));
+    "zrandmember" -2 Read First Read "6.2.0" []
+        "Draws members of a sorted set."
+        => Run(|call| call.random_members());
+    "zrank" 3 Read First Read "2.0.0" [FAST]
+        "Counts the members before a member."
+        => Run(|call| call.rank_of_member(false));
+    "zrem" -3 Write First Write "1.2.0" [FAST]
+        "Removes members from a sorted set."
+        => Run(|call| call.remove_members(Event::Zrem)), runs_together();
+    "zrevrank" 3 Read First Read "2.0.0" [FAST]
+        "Counts the members after a member."
+        => Run(|call| call.rank_of_member(true));
+    "zscan" -3 Read First Read "2.8.0" []
+        "Lists a sorted set, page by page."
+        => Run(|call| call.scan_members());
+    "zscore" 3 Read First Read "1.2.0" [FAST]
+        "Reads a score."
+        => Run(|call| Ok(call.open(1)?.score(&call.words[2])?.into()));
+};
+
+/// With `INCR`, `ZADD` shows the score.
+fn zadd_needs(request: &Request) -> Need {
+    let adds = request.iter().skip(2).take(6).any(|it| it.eq_ignore_ascii_case(b"INCR"));
+    if adds { Need::ReadWrite } else { Need::Write }
+}
+
 impl Call<'_> {
-    pub(super) fn on_sorted_set(self) -> Result {
-        match self.name {
-            Name::Zadd | Name::Zincrby => self.add_scored(),
-            Name::Zrem => self.remove_members(Event::Zrem),
-            Name::Zcard => Ok(self.open(1)?.members().into()),
-            Name::Zscore => Ok(self.open(1)?.score(&self.words[2])?.into()),
-            Name::Zmscore => self.each_member(|score| score.as_deref().map(decode_score).into()),
-            Name::Zrank | Name::Zrevrank => self.rank_of_member(),
-            Name::Zpopmin | Name::Zpopmax => {
-                let (count, mut set) = (self.pop_count(CommandError::Syntax)?, self.open(1)?);
-                let popped = pop(&mut set, self.name == Name::Zpopmax, count.unwrap_or(1))?;
-                self.finish(
-                    set,
-                    if count.is_some() { scored(popped, true) } else { flat(popped).collect() },
-                )
-            }
-            Name::Bzpopmin | Name::Bzpopmax => {
-                blocking::timeout(self.name, self.words)?;
-                self.pop_first_scored(1..self.count() - 1, self.name == Name::Bzpopmax, None)
-            }
-            Name::Zmpop | Name::Bzmpop => {
-                let (keys, is_max, count) = self.many_pops(["MIN", "MAX"])?;
-                self.pop_first_scored(keys, is_max, Some(count))
-            }
-            Name::Zscan => self.scan_members(),
-            Name::Zrandmember => self.random_members(),
-            Name::Zunion
-            | Name::Zinter
-            | Name::Zdiff
-            | Name::Zunionstore
-            | Name::Zinterstore
-            | Name::Zdiffstore
-            | Name::Zintercard => self.combine(),
-            _ => self.on_range(),
-        }
+    fn pop_scored(self, is_max: bool) -> Result {
+        let (count, mut set) = (self.pop_count(CommandError::Syntax)?, self.open(1)?);
+        let popped = pop(&mut set, is_max, count.unwrap_or(1))?;
+        self.finish(
+            set,
+            if count.is_some() { scored(popped, true) } else { flat(popped).collect() },
+        )
     }
 
-    fn add_scored(self) -> Result {
+    fn pop_scored_or_wait(self, is_max: bool) -> Result {
+        blocking::timeout(self.row, self.words)?;
+        self.pop_first_scored(1..self.count() - 1, is_max, None)
+    }
+
+    fn pop_many_scored(self) -> Result {
+        let (keys, is_max, count) = self.many_pops(["MIN", "MAX"])?;
+        self.pop_first_scored(keys, is_max, Some(count))
+    }
+
+    fn add_scored(self, always_adds: bool) -> Result {
         const OPTIONS: [&str; 6] = ["NX", "XX", "GT", "LT", "CH", "INCR"];
         let is_option = |at: &usize| OPTIONS.iter().any(|option| self.is(*at, option));
         let first = (2..).find(|at| !is_option(at)).unwrap_or(2);
         let [nx, xx, gt, lt, counts_changes, adds] =
             OPTIONS.map(|it| (2..first).any(|at| self.is(at, it)));
-        let adds = adds || self.name == Name::Zincrby;
+        let adds = adds || always_adds;
         let (pairs @ [_, ..], []) = self.words[first..].as_chunks() else {
             return Err(CommandError::Syntax);
         };
@@ -96,13 +139,13 @@ impl Call<'_> {
         self.finish(set, if adds { last.into() } else { Value::from(count) })
     }
 
-    fn rank_of_member(self) -> Result {
+    fn rank_of_member(self, is_reversed: bool) -> Result {
         let (mut set, member) = (self.open(1)?, &self.words[2]);
         let Some(score) = set.score(member)? else { return Ok(Value::Null) };
         let in_tree = set.rank(&score_key(score, member))?;
-        Ok(match self.name {
-            Name::Zrank => in_tree.saturating_sub(set.members()).into(),
-            _ => set.len().saturating_sub(in_tree + 1).into(),
+        Ok(match is_reversed {
+            false => in_tree.saturating_sub(set.members()).into(),
+            true => set.len().saturating_sub(in_tree + 1).into(),
         })
     }
 

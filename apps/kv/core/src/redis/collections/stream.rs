@@ -15,11 +15,11 @@ use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Call, Result};
 use crate::collection::Collection;
 use crate::collection::entries::{EntryKey, decode, encode, key_of};
 use crate::history::Event;
-use crate::redis::command::Name;
+use crate::redis::call::{Call, Result};
+use crate::redis::row::{Row, rows};
 use crate::redis::{CommandError, Value};
 
 /// With `~`, entries are trimmed so many at a time, and so many at most unless `LIMIT` says otherwise.
@@ -28,6 +28,30 @@ const TRIMMED_MAX: u64 = 5_000;
 
 const BAD_ID: CommandError =
     CommandError::Said("Invalid stream ID specified as stream command argument");
+
+pub(in crate::redis) const ROWS: &[Row] = rows! { Stream;
+    "xadd" -5 Write First Write "5.0.0" [DENYOOM FAST]
+        "Appends an entry to a stream."
+        => Run(|call| call.add_entry()), runs_together();
+    "xdel" -3 Write First Write "5.0.0" [FAST]
+        "Deletes entries of a stream."
+        => Run(|call| call.delete_entries());
+    "xlen" 2 Read First Read "5.0.0" [FAST]
+        "Counts the entries of a stream."
+        => Run(|call| Ok(length(&mut call.open(1)?)?.into()));
+    "xrange" -4 Read First Read "5.0.0" []
+        "Reads a part of a stream."
+        => Run(|call| call.read_entries(false));
+    "xrevrange" -4 Read First Read "5.0.0" []
+        "Reads a part of a stream backwards."
+        => Run(|call| call.read_entries(true));
+    "xsetid" -3 Write First Write "5.0.0" [DENYOOM FAST]
+        "Sets the last id of a stream."
+        => Run(|call| call.set_last_id());
+    "xtrim" -4 Write First Write "5.0.0" []
+        "Removes the oldest entries of a stream."
+        => Run(|call| call.trim_stream());
+};
 
 /// The id of an entry: a time in the upper half, and a sequence number in the lower.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -53,29 +77,6 @@ struct Trim {
 }
 
 impl Call<'_> {
-    pub(super) fn on_stream(self) -> Result {
-        match self.name {
-            Name::Xadd => self.add_entry(),
-            Name::Xlen => Ok(length(&mut self.open(1)?)?.into()),
-            Name::Xrange => self.read_entries([2, 3]),
-            Name::Xrevrange => self.read_entries([3, 2]),
-            Name::Xdel => self.delete_entries(),
-            Name::Xtrim => {
-                let ((trim, ..), mut stream) = (self.trim_options()?, self.open(1)?);
-                let trimmed = trim.apply(&mut stream)?;
-                self.finish(stream, trimmed)
-            }
-            Name::Xsetid => self.set_last_id(),
-            Name::Xgroup => self.manage_group(),
-            Name::Xinfo => self.describe(),
-            Name::Xread | Name::Xreadgroup => self.read_streams(),
-            Name::Xack => self.acknowledge(),
-            Name::Xpending => self.list_pending(),
-            Name::Xclaim => self.claim(),
-            _ => self.claim_idle(),
-        }
-    }
-
     /// The id at `at`, which is neither `-` nor `+`.
     pub(super) fn id(self, at: usize) -> Result<Id> {
         Id::read(&self.words[at], 0)
@@ -99,7 +100,7 @@ impl Call<'_> {
     }
 
     fn add_entry(self) -> Result {
-        let (trim, may_create, at) = self.trim_options()?;
+        let (trim, may_create, at) = self.trim_options(true)?;
         let word = self.words.get(at).ok_or(self.wrong_arity())?;
         let (given, has_sequence) = match word.strip_suffix(b"-*") {
             _ if word == "*" => (None, false),
@@ -139,10 +140,15 @@ impl Call<'_> {
         self.finish(stream, id)
     }
 
+    fn trim_stream(self) -> Result {
+        let ((trim, ..), mut stream) = (self.trim_options(false)?, self.open(1)?);
+        let trimmed = trim.apply(&mut stream)?;
+        self.finish(stream, trimmed)
+    }
+
     /// Parses the options of `XADD` or `XTRIM`. Also returns whether a stream may be created, and where they end.
-    fn trim_options(self) -> Result<(Trim, bool, usize)> {
-        let (mut trim, mut may_create, mut at, adds) =
-            (Trim::default(), true, 2, self.name == Name::Xadd);
+    fn trim_options(self, adds: bool) -> Result<(Trim, bool, usize)> {
+        let (mut trim, mut may_create, mut at) = (Trim::default(), true, 2);
         while at < self.count() {
             let (left, is_length) = (self.count() - at - 1, self.is(at, "MAXLEN"));
             if left > 0 && (is_length || self.is(at, "MINID")) {
@@ -190,7 +196,8 @@ impl Call<'_> {
         u64::try_from(self.integer(at)?).or(Err(CommandError::Said(problem)))
     }
 
-    fn read_entries(self, [first, last]: [usize; 2]) -> Result {
+    fn read_entries(self, is_reversed: bool) -> Result {
+        let [first, last] = if is_reversed { [3, 2] } else { [2, 3] };
         let (ids, mut count) =
             ((self.end_of_range(first, false)?, self.end_of_range(last, true)?), u64::MAX);
         for at in (4..self.count()).step_by(2) {
@@ -204,11 +211,11 @@ impl Call<'_> {
             return Ok(Value::NullArray);
         }
         let ranks = between(&mut stream, b"x", ids)?;
-        Ok(match self.name {
-            Name::Xrange => {
+        Ok(match is_reversed {
+            false => {
                 entries(&mut stream, first_of(ranks, count))?.into_iter().map(|it| it.1).collect()
             }
-            _ => {
+            true => {
                 let ranks = ranks.end.saturating_sub(count).max(ranks.start)..ranks.end;
                 entries(&mut stream, ranks)?.into_iter().rev().map(|it| it.1).collect()
             }

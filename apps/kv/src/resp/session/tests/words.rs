@@ -116,7 +116,7 @@ fn tools_learn_what_they_ask_before_they_start() {
         told("COMMAND INFO set").starts_with("*1 *10 $3 set :-3 *2 +write +denyoom :1 :1 :1 *3")
     );
     assert!(told("COMMAND DOCS get").starts_with("*2 $3 get *6 $7 summary $14 Reads a value."));
-    assert_eq!(told("COMMAND COUNT"), format!(":{}", crate::redis::command::ALL.len()));
+    assert_eq!(told("COMMAND COUNT"), format!(":{}", crate::redis::command::ROWS.len()));
 }
 
 #[test]
