@@ -26,11 +26,11 @@ use peer_ring_core::app::App;
 use peer_ring_core::id::{BadName, Epoch, check_name};
 use peer_ring_core::reconfiguration::policy::{Define, Order, OrderRefused};
 use peer_ring_core::ring::{self, Goal, Ring};
+use peer_ring_kv_core::purge::closed;
 use thiserror::Error;
 
 use crate::app::Kv;
 use crate::client::{KvClient, QueueError, UnknownNamespace};
-use crate::namespace::purge::closed;
 use crate::namespace::{DEFAULT, Definition, Flaw, Namespace, NamespaceList, NamespaceReport};
 use crate::namespace::{Patch, Settings};
 

@@ -41,11 +41,11 @@ use crate::change::{Change, Changed, Condition, Edit, Shown, Unmet};
 use crate::cursor::Cursor;
 use crate::level::Level;
 use crate::listing::{Listed, Listing};
-use crate::long_key;
 use crate::namespace::{Consistency, Namespace, Settings};
 use crate::redis::times::integer;
 use crate::rejection::{KEY_BYTES_MAX, Rejection};
 use crate::ttl::{PAST, Ttl};
+use peer_ring_kv_core::long_action;
 
 /// The maximum timeout; longer timeouts are clamped to it.
 const TIMEOUT_MAX: Duration = Duration::from_secs(24 * 60 * 60);
@@ -399,7 +399,7 @@ impl KvClient {
         expires: Option<Expiry>,
         deadline: Instant,
     ) -> Result<Written, Failure> {
-        let action = if long_key::is_long(&action) { long_key::kept(action) } else { action };
+        let action = if long_action::is_long(&action) { long_action::kept(action) } else { action };
         match self.handle.ask_counting_hints(self.command(action), time_left(deadline)).await? {
             (Reply::Done { version, existed }, hints) => {
                 Ok(Written { version, existed, expires, hints })
@@ -409,8 +409,10 @@ impl KvClient {
     }
 
     async fn ask(&self, action: Action, deadline: Instant) -> Result<Reply, Failure> {
-        if long_key::is_long(&action) {
-            return long_key::opened(self.ask_as_kept(long_key::kept(action), deadline).await?);
+        if long_action::is_long(&action) {
+            return long_action::opened(
+                self.ask_as_kept(long_action::kept(action), deadline).await?,
+            );
         }
         self.ask_as_kept(action, deadline).await
     }

@@ -8,8 +8,8 @@ use peer_ring_core::failure::Failure;
 use peer_ring_core::id::Epoch;
 use peer_ring_core::reconfiguration::policy::{Define, Order};
 use peer_ring_core::ring::Ring;
-use peer_ring_kv_core::Kv;
-use peer_ring_kv_core::namespace::{Definition, purge};
+use peer_ring_kv_core::namespace::Definition;
+use peer_ring_kv_core::{Kv, purge};
 use peer_ring_sim_core::subject::dialogue::{Dialogue, Turn};
 use peer_ring_sim_core::subject::{Asking, ask};
 

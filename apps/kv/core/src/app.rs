@@ -5,6 +5,8 @@
 //! replicas' replies.
 
 mod command;
+mod levels;
+mod replies;
 
 use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
@@ -15,32 +17,30 @@ use peer_ring_core::app::{Answers, App, Kind, Plan, Quota, Records, key_of_sibli
 use peer_ring_core::key::Key;
 use peer_ring_core::quorum::Need;
 use peer_ring_core::ring::Definitions;
-use smallvec::SmallVec;
 
-pub use command::{Action, Command, Expiry, Found, Publishing, Quorum, Reply};
+pub use command::{Action, Command, Publishing, Quorum, Reply};
+
+use crate::record::{APP_NAME, RecordKey};
+#[doc(hidden)]
+pub use crate::record::{CLEAR_KEYS_MAX, record_key};
+pub use crate::record::{Expiry, Found, split_record_key};
 
 use crate::change::request_id;
-use crate::collection::{self, MARK};
+use crate::collection;
+use crate::head::MARK;
 use crate::history::{self, Event, Log};
 use crate::keyspace::Keyspace;
 use crate::level::Level;
 use crate::namespace::{self, Consistency, Namespace, Namespaces};
 use crate::rejection::Rejection;
-use crate::{long_key, page, siblings};
+use crate::{long_key, open_collection, page};
 
-/// The maximum number of keys that one [`Action::Clear`] deletes.
-#[doc(hidden)]
-pub const CLEAR_KEYS_MAX: usize = 1_000;
-
-/// And the bytes of keys at which it stops, if it logs them.
+/// The bytes of keys at which a clear stops, if it logs them.
 const CLEAR_LOGGED_BYTES_MAX: usize = 1 << 20;
 
 /// The fewest keys that a clear has deleted when it stops there.
 #[doc(hidden)]
 pub const CLEAR_LOGGED_KEYS_MIN: usize = CLEAR_LOGGED_BYTES_MAX / long_key::KEPT_BYTES_MAX;
-
-/// A record key; most keys are short, and so need no allocation.
-pub(crate) type RecordKey = SmallVec<[u8; 64]>;
 
 /// The key-value store.
 #[derive(Clone, Debug, Default)]
@@ -63,14 +63,14 @@ impl Kv {
 }
 
 impl App for Kv {
-    const NAME: &'static str = "kv";
+    const NAME: &'static str = APP_NAME;
     type Command = Command;
     type Reply = Reply;
 
     const POSITION: Option<fn(&[u8]) -> Key> = Some(|stored| {
-        history::position(stored).or_else(|| collection::position(stored)).unwrap_or_else(|| {
-            Key::new(split_record_key(key_of_sibling(stored)).map_or(stored, |(_, key)| key))
-        })
+        history::position(stored).or_else(|| open_collection::position(stored)).unwrap_or_else(
+            || Key::new(split_record_key(key_of_sibling(stored)).map_or(stored, |(_, key)| key)),
+        )
     });
     const UNPLACED: Option<&'static [u8]> = Some(&request_id::FORMER_IDS);
     const ANNOUNCED: Option<&'static [u8]> = Some(&history::UPDATES);
@@ -132,7 +132,7 @@ impl App for Kv {
         let limits = self.namespaces.memory_limits().iter();
         limits
             .map(|(it, max)| Quota {
-                prefixes: prefixes(it).chain([collection::pages_of(it).to_vec()]).collect(),
+                prefixes: prefixes(it).chain([open_collection::pages_of(it).to_vec()]).collect(),
                 bytes_max: *max,
             })
             .collect()
@@ -286,9 +286,9 @@ impl App for Kv {
             }
             Action::Redis(program) => {
                 let mut keys = Keyspace::new(records, namespace, program.sizes, log);
-                program.run(&mut keys)
+                program.run(&mut keys).into()
             }
-            Action::Collection(call) => call.run(records, namespace, log),
+            Action::Collection(call) => call.run(records, namespace, log).into(),
         }
     }
 
@@ -296,7 +296,7 @@ impl App for Kv {
         if let Some(Level::Siblings(merge)) = self.namespaces.level(&command.namespace)
             && matches!(answers.freshest, Reply::Unmerged(_))
         {
-            return match (siblings::reconcile(answers, merge), &command.action) {
+            return match (levels::reconcile_siblings(answers, merge), &command.action) {
                 (Ok(mut answer), Action::Get { .. }) => Reply::Value(answer.values.pop()),
                 (Ok(answer), _) => Reply::Siblings(answer.into()),
                 (Err(other), _) => other,
@@ -439,30 +439,6 @@ fn count(records: &Records<'_>, namespace: &Namespace) -> u64 {
         ControlFlow::Continue(())
     });
     count
-}
-
-/// The record key for a client's key: the length-prefixed namespace name, then the key. The default
-/// namespace has an empty name, so it costs one byte.
-#[doc(hidden)]
-pub fn record_key(namespace: &Namespace, key: &[u8]) -> RecordKey {
-    let name = namespace.stored_name();
-    let mut whole = RecordKey::with_capacity(1 + name.len() + key.len());
-    whole.push(u8::try_from(name.len()).expect("names are at most 253 bytes"));
-    if !name.is_empty() {
-        whole.extend_from_slice(name.as_bytes());
-    }
-    whole.extend_from_slice(key);
-    whole
-}
-
-/// Splits a record key into the namespace name and the client's key; `None` if it is not a valid
-/// record key of this app.
-#[must_use]
-pub fn split_record_key(record_key: &[u8]) -> Option<(&str, &[u8])> {
-    let (length, rest) = record_key.split_first()?;
-    let (name, key) = rest.split_at_checked(usize::from(*length))?;
-    let name = std::str::from_utf8(name).ok()?;
-    Some((if name.is_empty() { namespace::DEFAULT } else { name }, key))
 }
 
 #[cfg(test)]

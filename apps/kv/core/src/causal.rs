@@ -27,7 +27,7 @@ use xxhash_rust::xxh3::xxh3_64;
 pub(crate) use stored::is_live;
 pub use token::Token;
 
-use crate::app::{Expiry, Found};
+use crate::record::{Expiry, Found};
 use crate::rejection::Rejection;
 use stored::Head;
 use token::Seen;

@@ -20,11 +20,12 @@ use peer_ring_core::record::Version;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::app::{Expiry, Found};
 use crate::history::Event;
 use crate::keyspace::Keyspace;
-pub use crate::keyspace::{Sizes, TooLarge};
-use crate::redis::times::integer;
+pub use crate::keyspace::Sizes;
+use crate::record::{Expiry, Found};
+pub use crate::unmet::{TooLarge, Unmet};
+use peer_ring_fronts::resp::arguments::integer;
 use request_id::RequestId;
 
 /// How long a [request id](Change::with_id) is remembered.
@@ -121,32 +122,6 @@ pub struct Changed {
     pub tag: Option<Tag>,
     /// The expiry time of that value, if any.
     pub expires: Option<Expiry>,
-}
-
-/// Why an edit was not made.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
-pub enum Unmet {
-    /// A condition does not hold.
-    #[error("the condition does not hold")]
-    Condition,
-    /// The value is not a decimal integer of 64 bits.
-    #[error("the value is not an integer")]
-    NotAnInteger,
-    /// The sum is not an integer of 64 bits.
-    #[error("the sum would overflow")]
-    Overflow,
-    /// The result would be too large.
-    #[error(transparent)]
-    TooLarge(#[from] TooLarge),
-    /// The request id was used for another change of this key.
-    #[error("the request id was used for another change of this key")]
-    IdReused,
-    /// The key holds a [collection](crate::collection).
-    #[error("the key holds a collection, not a string")]
-    WrongType,
-    /// The value would begin with [`MARK`](crate::collection::MARK).
-    #[error("a value may not begin with the twelve bytes that mark a collection")]
-    Reserved,
 }
 
 /// Names one value of a key. It changes with the value, and may change with the expiry. Where a

@@ -44,8 +44,9 @@ pub use poll::{Answer, Page, Poll, Query};
 #[doc(hidden)]
 pub use timers::TimerPass;
 
-use crate::app::{Expiry, RecordKey};
+pub use crate::namespace::History;
 use crate::namespace::Namespace;
+use crate::record::{Expiry, RecordKey};
 
 /// The history keeps the values of one command up to this sum of bytes.
 pub const VALUE_BYTES_MAX: usize = 1 << 20;
@@ -53,15 +54,6 @@ pub const VALUE_BYTES_MAX: usize = 1 << 20;
 /// How the keys of updates begin. No namespace has such a name: it is not UTF-8.
 pub(crate) const UPDATES: [u8; 2] = [0xff, 0xfe];
 const TIMERS: [u8; 2] = [0xff, 0xfd];
-
-/// How much history a namespace has.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct History {
-    /// How long an update is kept, in milliseconds.
-    pub keep_ms: u64,
-    /// See [`Definition::logged_since`](peer_ring_core::ring::Definition::logged_since).
-    pub since: Epoch,
-}
 
 /// A place in a history: after all updates up to a stamp.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -7,33 +7,14 @@ use peer_ring_core::actor::Wall;
 use peer_ring_core::app::Records;
 use peer_ring_core::record::Freshness;
 pub use peer_ring_fronts::Sizes;
-use serde::{Deserialize, Serialize};
-use thiserror::Error;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::app::{Expiry, Found, RecordKey, record_key};
-use crate::change::Unmet;
-use crate::collection::MARK;
+use crate::head::MARK;
 use crate::history::{Event, Log, TimerPass};
 use crate::long_key;
 use crate::namespace::Namespace;
-
-/// The maximum number of keys that one change writes.
-const WRITTEN_KEYS_MAX: usize = 10_000;
-
-/// A write would exceed a limit, and was not made.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Error, Serialize, Deserialize)]
-pub enum TooLarge {
-    /// The key is larger than this.
-    #[error("a key would be larger than {0} bytes")]
-    Key(u32),
-    /// The value is larger than this.
-    #[error("a value would be larger than {0} bytes")]
-    Value(u32),
-    /// The writes of the whole change are.
-    #[error("one change writes at most {WRITTEN_KEYS_MAX} keys or pages, and {0} bytes")]
-    Change(u64),
-}
+use crate::record::{Expiry, Found, RecordKey, record_key};
+use crate::unmet::{TooLarge, Unmet, WRITTEN_KEYS_MAX};
 
 /// A namespace's keys in one partition, lent to one change.
 #[doc(hidden)]

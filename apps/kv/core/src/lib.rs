@@ -11,21 +11,30 @@ pub mod causal;
 pub mod change;
 pub mod collection;
 pub mod cursor;
+mod head;
 pub mod history;
 mod keyspace;
 pub mod level;
 pub mod listing;
+#[doc(hidden)]
+pub mod long_action;
 pub mod long_key;
+mod merge;
 pub mod namespace;
 mod opaque;
+mod open_collection;
 pub mod page;
+#[doc(hidden)]
+pub mod purge;
 pub mod queue;
+mod record;
 pub mod redis;
 pub mod rejection;
 #[doc(hidden)]
 pub mod resp;
 pub mod siblings;
 pub mod ttl;
+mod unmet;
 
 pub use app::{Action, Command, Expiry, Found, Kv, Quorum, Reply, split_record_key};
 pub use namespace::{Consistency, Namespace, Namespaces};

@@ -14,8 +14,9 @@ use bytes::Bytes;
 use peer_ring_core::key::Partitions;
 
 use crate::app::{Action, Reply};
-use crate::collection::{Call, Kind};
+use crate::collection::Call;
 use crate::cursor::Cursor;
+use crate::head::Kind;
 use crate::long_key::{name, stands_for_longer};
 use crate::page::{Page, slot};
 
@@ -275,7 +276,7 @@ mod tests {
     fn a_long_key_is_listed_under_its_own_name_unless_it_is_gone() {
         let long = Bytes::from(vec![7; 100_000]);
         let (value, expires) = (Bytes::from_static(b"v"), None);
-        let put = crate::long_key::kept(Action::Put { key: long.clone(), value, expires });
+        let put = crate::long_action::kept(Action::Put { key: long.clone(), value, expires });
         let Action::Put { key, value, .. } = put else { panic!() };
         let mut listing = Listing::new(Partitions::new(1).unwrap(), Cursor::START, 3);
         let keys = vec![key.clone(), Bytes::from_static(b"a"), key.clone()];

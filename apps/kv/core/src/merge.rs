@@ -4,11 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use peer_ring_core::app::Sibling;
+use peer_ring_fronts::resp::arguments::integer;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use serde_json::value::RawValue;
 
-use crate::redis::times::integer;
+/// The maximum number of siblings that an owner adds to, and of their bytes. Owners that do not hear
+/// from each other may each add that many.
+pub const SIBLINGS_MAX: usize = 32;
+/// See [`SIBLINGS_MAX`].
+pub const SIBLINGS_BYTES_MAX: usize = 8 << 20;
 
 /// How siblings become one value when they are read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -2,9 +2,8 @@
 
 mod definition;
 mod namespaces;
-#[doc(hidden)]
-pub mod purge;
 mod report;
+mod retention;
 
 use std::num::NonZeroU8;
 use std::time::Duration;
@@ -16,6 +15,8 @@ pub use namespaces::Namespaces;
 #[doc(inline)]
 pub use peer_ring_fronts::namespace::{DATABASES, DEFAULT, Namespace, configured_name};
 pub use report::{NamespaceList, NamespaceReport};
+#[doc(hidden)]
+pub use retention::History;
 
 /// What the writes of a namespace are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

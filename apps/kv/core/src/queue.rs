@@ -35,7 +35,7 @@ use thiserror::Error;
 pub(crate) use rules::QueueRules;
 pub(crate) use stored::{MESSAGES, add_states, load};
 
-use crate::collection::CollectionError;
+use crate::head::CollectionError;
 
 /// The group that a queue has unless others are named.
 pub const DEFAULT_GROUP: &str = "default";

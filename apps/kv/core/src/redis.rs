@@ -34,6 +34,7 @@ mod words;
 pub use op::Program;
 #[doc(inline)]
 pub use peer_ring_fronts::{Shape, Value};
+pub(crate) use run::Ran;
 #[doc(hidden)]
 pub use {
     error::CommandError,

@@ -5,7 +5,7 @@ use peer_ring_core::failure::Failure;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use crate::siblings::{Merge, SIBLINGS_BYTES_MAX, SIBLINGS_MAX};
+use crate::merge::{Merge, SIBLINGS_BYTES_MAX, SIBLINGS_MAX};
 
 /// The longest key of such a namespace.
 pub const KEY_BYTES_MAX: usize = crate::long_key::PLAIN_BYTES_MAX;
@@ -66,7 +66,7 @@ pub enum Rejection {
     #[error("the namespace does not exist, or is being dropped")]
     NoNamespace,
     /// The value begins with [`MARK`](crate::collection::MARK).
-    #[error("{}", crate::change::Unmet::Reserved)]
+    #[error("{}", crate::unmet::Unmet::Reserved)]
     Reserved,
 }
 

@@ -1,27 +1,18 @@
 //! Namespaces with siblings: values that were written concurrently are all kept, until a client or the
 //! namespace's [`Merge`] makes one of them. The framework [keeps them](Records::put_sibling).
 
-mod merge;
-
 use bytes::Bytes;
-use peer_ring_core::app::{Answers, Context, Records, Sibling, Siblings};
+use peer_ring_core::app::{Context, Records, Sibling, Siblings};
 use peer_ring_core::record::Version;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-pub use merge::Merge;
-
-use crate::app::{Expiry, Found, Reply};
+pub use crate::merge::{Merge, SIBLINGS_BYTES_MAX, SIBLINGS_MAX};
 use crate::namespace::Namespace;
 use crate::opaque;
-use crate::redis::times::integer;
+use crate::record::{Expiry, Found};
 use crate::rejection::Rejection;
-
-/// The maximum number of siblings that an owner adds to, and of their bytes. Owners that do not hear
-/// from each other may each add that many.
-pub const SIBLINGS_MAX: usize = 32;
-/// See [`SIBLINGS_MAX`].
-pub const SIBLINGS_BYTES_MAX: usize = 8 << 20;
+use peer_ring_fronts::resp::arguments::integer;
 
 /// What a client does to a key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,17 +63,24 @@ fn purpose(namespace: &Namespace, key: &[u8]) -> u64 {
     xxh3_64_with_seed(key, xxh3_64(namespace.name().as_bytes()))
 }
 
+/// What a step has done at one replica.
+pub(crate) enum Ran {
+    /// The replica's part of a read.
+    Read(Box<Siblings>),
+    Written(Box<Answer>),
+}
+
 impl Step {
-    /// Runs it on the records of `key`. The reply to a read is for [`reconcile`].
+    /// Runs it on the records of `key`.
     pub(crate) fn run(
         self,
         records: &mut Records<'_>,
         key: &[u8],
         merge: Option<Merge>,
-    ) -> Result<Reply, Rejection> {
+    ) -> Result<Ran, Rejection> {
         let held = records.siblings(key);
         let answer = match self {
-            Self::Get => return Ok(Reply::Unmerged(held.into())),
+            Self::Get => return Ok(Ran::Read(held.into())),
             Self::Replace { context, value } => {
                 let context = context.as_ref().unwrap_or(&held.context);
                 let (replaced, kept): (Vec<_>, Vec<_>) =
@@ -104,21 +102,11 @@ impl Step {
             Self::Add(by) if merge == Some(Merge::Counter) => add(records, key, held, by),
             Self::Add(_) => Err(Rejection::NoChanges),
         };
-        Ok(Reply::Siblings(answer?.into()))
+        Ok(Ran::Written(answer?.into()))
     }
 }
 
-/// The answer to a read, from the replies of its replicas.
-pub(crate) fn reconcile(answers: Answers<Reply>, merge: Option<Merge>) -> Result<Answer, Reply> {
-    let mut all = Siblings::default();
-    for reply in answers.others.into_iter().chain([answers.freshest]) {
-        let Reply::Unmerged(more) = reply else { return Err(reply) };
-        all.join(*more);
-    }
-    Ok(read(all, merge))
-}
-
-fn read(Siblings { values, context }: Siblings, merge: Option<Merge>) -> Answer {
+pub(crate) fn read(Siblings { values, context }: Siblings, merge: Option<Merge>) -> Answer {
     let found = |value, version| Found { value, version, expires: None };
     let merged = match &values[..] {
         [_, .., last] => merge.and_then(|it| it.apply(&values)).map(|it| found(it, last.version())),

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use peer_ring_core::actor::Wall;
 
-use crate::app::Expiry;
 use crate::namespace::Settings;
+use crate::record::Expiry;
 
 /// An instant in the distant past: a value with this expiry expires immediately.
 pub const PAST: Expiry = Expiry(1);

@@ -12,11 +12,12 @@ use futures::stream::{self, TryStreamExt};
 use peer_ring::{Failure, Key};
 use peer_ring_core::id::Epoch;
 use peer_ring_core::ring::Ring;
+use peer_ring_kv_core::purge;
 
 use super::{Found, NamespaceAdmin};
 use crate::app::{Action, Command, Quorum, Reply};
 use crate::history::{Answer, Query};
-use crate::namespace::{Namespace, purge};
+use crate::namespace::Namespace;
 use crate::waiters::Waiters;
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use futures::future::try_join_all;
 use peer_ring::{Failure, Handle};
+use peer_ring_kv_core::long_action;
 
 use super::latest::Latest;
 use super::{BackupError, Entry, Restored};
@@ -178,7 +179,9 @@ async fn put(
         }
     }
     let action = Action::Put { key, value, expires };
-    match ask(if long_key::is_long(&action) { long_key::kept(action) } else { action }).await? {
+    match ask(if long_action::is_long(&action) { long_action::kept(action) } else { action })
+        .await?
+    {
         Reply::Done { .. } => Ok(true),
         _ => Err(Failure::BadCommand),
     }

@@ -32,6 +32,7 @@ use peer_ring_fronts::resp::other_protocols::is_http;
 use peer_ring_fronts::resp::refusal::Refusal;
 use peer_ring_fronts::resp::spec::Need;
 use peer_ring_fronts::{CommandSpec, KeyPositions, Request, Tracking, TrackingMode, Writer};
+use peer_ring_kv_core::long_action;
 use peer_ring_kv_core::resp::job::{Job, RequestPlan};
 use peer_ring_kv_core::resp::key_order::KeyAccess;
 use peer_ring_kv_core::resp::node::{RequestContext, SessionNode};
@@ -46,7 +47,6 @@ use super::attempts::Attempts;
 use super::front::StoreFront;
 use super::levels::LevelRequest;
 use crate::app::Reply;
-use crate::long_key;
 use crate::redis::command::{ROWS, find};
 use crate::redis::row::{Handler, PlannedCommand, Row, SessionCommand};
 use crate::rejection::Rejection;
@@ -267,7 +267,7 @@ impl<N: SessionNode> Session<N> {
         self.asking.answered(tag, &answer);
         let at = usize::try_from(tag.requests_after(self.first)).unwrap_or(usize::MAX);
         let answer = match tag.reads() {
-            ReadKind::LongKey => answer.and_then(long_key::opened),
+            ReadKind::LongKey => answer.and_then(long_action::opened),
             ReadKind::NoValue | ReadKind::Key | ReadKind::Keys => match answer {
                 Ok(Reply::Publishing(publishing)) => Ok(self.publish(at, *publishing)),
                 answer => answer,

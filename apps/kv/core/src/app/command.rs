@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::change::{Change, Changed};
 use crate::namespace::Namespace;
+use crate::record::{Expiry, Found};
 use crate::redis::{Program, Value};
 use crate::rejection::Rejection;
 use crate::{causal, collection, history, page, siblings};
@@ -164,10 +165,6 @@ impl Action {
     }
 }
 
-/// An instant on the wall clock, in milliseconds since the Unix epoch.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Expiry(pub u64);
-
 /// A reply from the store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reply {
@@ -212,15 +209,4 @@ pub struct Publishing {
     pub replies: Vec<Value>,
     /// The words of each `PUBLISH`.
     pub commands: Vec<Vec<Bytes>>,
-}
-
-/// A value that was found.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Found {
-    /// The value. From [`Action::Get`], it may be the head of a collection: see [`Found::kind`].
-    pub value: Bytes,
-    /// Its version.
-    pub version: Version,
-    /// The expiry time, if any.
-    pub expires: Option<Expiry>,
 }

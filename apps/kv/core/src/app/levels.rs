@@ -6,29 +6,24 @@ use std::collections::BTreeSet;
 use std::ops::{Bound, ControlFlow};
 
 use bytes::Bytes;
-use peer_ring_core::app::{Records, key_of_sibling};
+use peer_ring_core::app::{Answers, Records, Siblings, key_of_sibling};
 
-use crate::app::{Action, Reply, clear, record_key};
-use crate::causal::{self, Reach, Served, Step, Token};
+use crate::app::{Action, Reply, clear};
+use crate::causal;
+use crate::causal::{Reach, Served, Step, Token};
 use crate::collection::Call;
 use crate::history::Log;
+use crate::level::Level;
+use crate::merge::Merge;
 use crate::namespace::Namespace;
 use crate::page::{Lowest, Page};
+use crate::record::record_key;
 use crate::rejection::Rejection;
-use crate::siblings::{self, Merge};
-
-/// A consistency whose records are not plain values.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Level {
-    /// See [`causal`].
-    Causal,
-    /// See [`siblings`].
-    Siblings(Option<Merge>),
-}
+use crate::siblings;
 
 impl Level {
     /// Runs an action in `namespace`, which `n` owners keep.
-    pub(crate) fn run(
+    pub(super) fn run(
         self,
         records: &mut Records<'_>,
         (namespace, n): (&Namespace, u8),
@@ -41,7 +36,7 @@ impl Level {
                 Reply::Causal(call.run(records, &key, n).into())
             }
             (Self::Siblings(merge), Action::Siblings { key, step }) => {
-                step.run(records, &of(&key), merge)?
+                step.run(records, &of(&key), merge)?.into()
             }
             (_, Action::Get { key }) => self.plain(records, &of(&key), Step::Get)?,
             (_, Action::Put { key, value, expires }) => {
@@ -103,7 +98,7 @@ impl Level {
             Step::Put(_, Some(_)) => return Err(Rejection::NoExpiry),
             Step::Delete => siblings::Step::Replace { context: None, value: None },
         };
-        Ok(match step.run(records, key, merge)? {
+        Ok(match step.run(records, key, merge)?.into() {
             Reply::Siblings(it) => {
                 Reply::Done { version: it.version, existed: it.existed && is_delete }
             }
@@ -129,4 +124,17 @@ impl Level {
             Self::Siblings(_) => records.scan_keys(from, |key| pass(key_of_sibling(key), true)),
         }
     }
+}
+
+/// The answer to a read of siblings, from the replies of its replicas.
+pub(super) fn reconcile_siblings(
+    answers: Answers<Reply>,
+    merge: Option<Merge>,
+) -> Result<siblings::Answer, Reply> {
+    let mut all = Siblings::default();
+    for reply in answers.others.into_iter().chain([answers.freshest]) {
+        let Reply::Unmerged(more) = reply else { return Err(reply) };
+        all.join(*more);
+    }
+    Ok(siblings::read(all, merge))
 }

@@ -8,7 +8,7 @@ use peer_ring_core::record::RecordRef;
 use serde::{Deserialize, Serialize};
 
 use super::Token;
-use crate::app::Expiry;
+use crate::record::Expiry;
 
 /// Its last byte is the version of the format.
 const MARK: &[u8] = b"\xf5\x9ccause\x01";

@@ -18,9 +18,9 @@ use peer_ring_core::planted;
 use xxhash_rust::xxh3::xxh3_128;
 
 use super::{Changed, ID_KEPT_FOR};
-use crate::app::{CLEAR_KEYS_MAX, RecordKey};
 use crate::long_key;
 use crate::namespace::Namespace;
+use crate::record::{CLEAR_KEYS_MAX, RecordKey};
 
 /// No namespace has a name that begins like either: it is not UTF-8.
 const IDS: [u8; 4] = [0xff, 0xfc, 0xff, 0xff];
@@ -101,6 +101,6 @@ mod tests {
         let position = Key::new(b"tag").position().to_be_bytes();
         assert_eq!(id.0[..], [&b"\xff\xfc\xff\xff\x01a"[..], &position, &hash, &[0; 4]].concat());
         assert_eq!(id.former(), [&b"\xff\xff"[..], &hash].concat());
-        assert_eq!(crate::collection::position(&id.0), Some(Key::new(b"tag")));
+        assert_eq!(crate::open_collection::position(&id.0), Some(Key::new(b"tag")));
     }
 }

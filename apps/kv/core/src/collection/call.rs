@@ -8,12 +8,14 @@ use peer_ring_core::key::Key;
 use peer_ring_core::quorum::Need;
 use serde::{Deserialize, Serialize};
 
-use super::{Chunk, CollectionError, Dumped, Kind, Lent, Orphan, Orphans, Progress};
-use crate::app::{Expiry, Reply, record_key};
+use super::{Chunk, Dumped, Orphan, Orphans, Progress};
+use crate::head::{CollectionError, Kind};
 use crate::history::Log;
 use crate::keyspace::{Keyspace, Sizes};
 use crate::namespace::Namespace;
+use crate::open_collection::Lent;
 use crate::page::Lowest;
+use crate::record::{Expiry, record_key};
 use crate::{long_key, queue};
 
 /// A command about collections.
@@ -81,6 +83,14 @@ pub enum Answer {
     Refused(CollectionError),
 }
 
+/// What a call has done.
+pub(crate) enum Ran {
+    Listed(crate::page::Page),
+    /// So many records.
+    Deleted(u64),
+    Answered(Answer),
+}
+
 impl Call {
     pub(crate) fn key(&self) -> Key {
         match self {
@@ -128,14 +138,14 @@ impl Call {
         matches!(self, Self::FindOrphans { .. } | Self::DeleteOrphan(_) | Self::Dump { .. })
     }
 
-    pub(crate) fn run(self, records: &mut Records<'_>, namespace: &Namespace, log: Log) -> Reply {
+    pub(crate) fn run(self, records: &mut Records<'_>, namespace: &Namespace, log: Log) -> Ran {
         let position = self.key().position();
         let keys = &mut Keyspace::new(records, namespace, Sizes::default(), log);
         let answer = match self {
             Self::Keys { from, limit, kind, .. } => {
-                return Reply::Keys(keys_of(keys.records, namespace, (from, limit), kind));
+                return Ran::Listed(keys_of(keys.records, namespace, (from, limit), kind));
             }
-            Self::DeleteOrphan(orphan) => return Reply::Count(orphan.delete(keys.records)),
+            Self::DeleteOrphan(orphan) => return Ran::Deleted(orphan.delete(keys.records)),
             Self::FindOrphans { from, .. } => {
                 Ok(Answer::Orphans(Orphans::find(keys.records, &from)))
             }
@@ -152,7 +162,7 @@ impl Call {
                 Ok(Answer::Queue(step.run(&Lent::new(keys, position, None), namespace, &key)))
             }
         };
-        Reply::Collection(answer.unwrap_or_else(Answer::Refused).into())
+        Ran::Answered(answer.unwrap_or_else(Answer::Refused))
     }
 }
 

@@ -12,54 +12,25 @@ mod walk;
 use std::ops::ControlFlow;
 
 use serde::{Deserialize, Serialize};
-use thiserror::Error;
 use xxhash_rust::xxh3::xxh3_64;
 
 #[doc(hidden)]
 pub use replica::damage_of_lone_head;
 pub use replica::damaged_keys;
 
-use super::entries::{ListMeta, decode};
-use super::page::Page;
 use super::repair::Rebuild;
-use super::rules::{self, Rules};
-use super::tree::{Entry, Source, Tree};
-use super::{CollectionError, Head, Kind};
+use super::rules;
+use crate::head::page::Page;
+use crate::head::{Head, Kind};
+use crate::open_collection::entries::{ListMeta, decode};
+use crate::open_collection::rules::Damage;
+use crate::open_collection::rules::Rules;
+use crate::open_collection::tree::{Entry, Source, Tree};
 use walk::{Start, Walk};
 
 /// A step ends when it has so many entries, or has read so many bytes for them.
 const STEP_ENTRIES: usize = 1_000;
 const STEP_BYTES: usize = 256 << 10;
-
-/// The first thing that a check has found wrong. Pages are named by their numbers, and the root has zero.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-pub(crate) enum Damage {
-    #[error("its head is unreadable")]
-    Head,
-    #[error("its repair has not ended")]
-    Repairing,
-    #[error("its restore has not ended; run that again, or delete the key")]
-    Loading,
-    #[error("the record that ties its pages to its key is missing, or names another key")]
-    Anchor,
-    #[error("page {0} is missing")]
-    Missing(u64),
-    #[error("page {0} is unreadable")]
-    Unreadable(u64),
-    #[error("page {0} does not belong where the tree names it")]
-    Misplaced(u64),
-    #[error("the keys of page {0} are out of order, or outside its bounds")]
-    Disordered(u64),
-    #[error("page {page} has {found} entries, and its parent counts {counted}")]
-    Count { page: u64, found: u64, counted: u64 },
-    #[error("page {page} has {found} bytes, and its parent counts {counted}")]
-    Bytes { page: u64, found: u64, counted: u64 },
-    #[error("a page is missing, or does not match its parent")]
-    LookUp,
-    /// An entry breaks this one of the [`Rules`].
-    #[error("{0}")]
-    Rule(&'static str),
-}
 
 /// Where a check goes on. The default is its beginning.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -148,12 +119,6 @@ impl Stored<'_> {
         let anchor = self.source.page(&id, 0, &mut std::iter::empty()).ok_or(Damage::Anchor)?;
         let is_own = decode::<(u8, &[u8])>(&anchor) == Ok((self.database, self.key));
         if is_own { Ok(()) } else { Err(Damage::Anchor) }
-    }
-}
-
-impl From<CollectionError> for Damage {
-    fn from(_: CollectionError) -> Self {
-        Self::LookUp
     }
 }
 

@@ -12,13 +12,14 @@ use std::ops::ControlFlow;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::entries::{ListMeta, decode, decode_score, encode, split_member_key};
-use super::tree::Entry;
-use super::{CollectionError, Id, Kind, MARK, Store};
-use crate::app::Expiry;
+use crate::collection::stream_rules::StreamRules;
+use crate::head::{CollectionError, Id, Kind, MARK};
 use crate::history::Event;
+use crate::open_collection::Store;
+use crate::open_collection::entries::{ListMeta, decode, decode_score, encode, split_member_key};
+use crate::open_collection::tree::Entry;
 use crate::queue;
-use crate::redis::collections::StreamRules;
+use crate::record::Expiry;
 
 /// A chunk ends with the entry at which it has so many bytes, or so many entries.
 const CHUNK_BYTES: usize = 256 << 10;

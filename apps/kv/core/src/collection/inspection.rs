@@ -6,9 +6,11 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::check::{Cursor, Damage, Stored};
-use super::repair::{self, RawStore};
-use super::{CollectionError, Kind};
+use super::check::{Cursor, Stored};
+use super::repair;
+use crate::head::{CollectionError, Kind};
+use crate::open_collection::rules::Damage;
+use crate::open_collection::store::RawStore;
 
 /// One step. It may be sent twice.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

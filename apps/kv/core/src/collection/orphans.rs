@@ -10,13 +10,14 @@ use peer_ring_core::app::Records;
 use peer_ring_core::key::Key;
 use serde::{Deserialize, Serialize};
 
-use super::detached::{DETACHED, STEP_MARKERS_MAX, release};
-use super::{Head, Id, PAGES, page_key, pages_of, position_of, split_page_key};
-use crate::app::{RecordKey, record_key};
+use crate::head::{Head, Id};
 use crate::history::Log;
 use crate::keyspace::{Keyspace, Sizes};
 use crate::long_key;
 use crate::namespace::{DEFAULT, Namespace};
+use crate::open_collection::detached::{DETACHED, STEP_MARKERS_MAX, release};
+use crate::open_collection::{PAGES, page_key, pages_of, position_of, split_page_key};
+use crate::record::{RecordKey, record_key};
 
 /// One search looks at so many collections, and finds so many pages.
 const COLLECTIONS_MAX: usize = 256;

@@ -10,19 +10,23 @@
 mod report;
 
 use std::collections::BTreeSet;
-use std::ops::{ControlFlow, Range};
+use std::ops::ControlFlow;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::CollectionError::{self, Damaged};
-use super::detached::{DETACHED, STEP_MARKERS_MAX, release};
-use super::entries::{decode, encode, key_of};
-use super::page::{Child, Page, Weight};
-use super::rules::{self, Fate, Rules};
-use super::tree::{Entry, PREFETCHED_BYTES_MAX, Source, Tree};
-use super::{Collection, Head, Id, Kind, Store};
+use super::rules;
+use crate::head::CollectionError;
+use crate::head::CollectionError::Damaged;
+use crate::head::page::{Child, Page, Weight};
+use crate::head::{Head, Id, Kind};
 use crate::history::Event;
+use crate::open_collection::Collection;
+use crate::open_collection::detached::{DETACHED, STEP_MARKERS_MAX, release};
+use crate::open_collection::entries::{decode, encode, key_of};
+use crate::open_collection::rules::{Fate, Rules};
+use crate::open_collection::store::RawStore;
+use crate::open_collection::tree::{Entry, PREFETCHED_BYTES_MAX, Source, Tree};
 use report::Report;
 
 /// A step ends when it has so many entries or bytes, or has read so many pages.
@@ -37,16 +41,6 @@ const NUMBER_GAP: u64 = 1 << 32;
 const RESTARTS_MAX: u8 = 3;
 
 type Result<T> = std::result::Result<T, CollectionError>;
-
-/// A store that also shows its records as they are.
-pub(crate) trait RawStore: Store + Source {
-    fn database(&self) -> u8;
-
-    fn value(&self, key: &[u8]) -> Option<Bytes>;
-
-    /// The first `count` of these numbers that have a page.
-    fn page_numbers(&self, id: &Id, numbers: Range<u64>, count: usize) -> Vec<u64>;
-}
 
 /// A repair between two steps.
 #[derive(Debug, Serialize, Deserialize)]

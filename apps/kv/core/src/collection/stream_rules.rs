@@ -1,16 +1,18 @@
-//! What the entries of a [stream](super::stream) must be, and how a repair makes them so.
+//! What the entries of a [stream](crate::open_collection::stream) must be, and how a repair makes them so.
 //!
 //! A pending entry may lack its consumer, and a consumer its group: a backup of a large stream is no snapshot.
 
 use serde::Deserialize;
 
-use super::group::Group;
-use super::pending::Pending;
-use super::stream::{Id, Meta};
-use crate::collection::entries::{EntryKey, decode, key_of};
-use crate::collection::rules::{Fate, Rules, add_new, require};
-use crate::collection::tree::Tree;
-use crate::collection::{Collection, CollectionError, Damage};
+use crate::head::CollectionError;
+use crate::open_collection::Collection;
+use crate::open_collection::entries::{EntryKey, decode, key_of};
+use crate::open_collection::rules::Damage;
+use crate::open_collection::rules::{Fate, Rules, add_new, require};
+use crate::open_collection::stream::Group;
+use crate::open_collection::stream::Pending;
+use crate::open_collection::stream::{Id, Meta};
+use crate::open_collection::tree::Tree;
 
 /// The rules of a stream with this head.
 #[derive(Default, Deserialize)]

@@ -7,7 +7,7 @@
 use std::ops::Range;
 
 /// A leaf with several entries has at most this size, and this many entries.
-pub(super) const LEAF_BYTES_MAX: usize = 2_048;
+pub(crate) const LEAF_BYTES_MAX: usize = 2_048;
 const LEAF_ENTRIES_MAX: u64 = 128;
 /// A branch of this size is split, unless it has few children.
 const BRANCH_BYTES_MAX: usize = 1_024;
@@ -15,11 +15,11 @@ const BRANCH_ENTRIES_MIN: usize = 4;
 
 /// A page. Bytes that are no entry end it, so a damaged one makes nothing panic.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Page(Vec<u8>);
+pub(crate) struct Page(Vec<u8>);
 
 /// An entry, and where it lies in its page.
 #[derive(Clone, Debug)]
-pub(super) struct Entry<'p> {
+pub(crate) struct Entry<'p> {
     pub key: &'p [u8],
     pub value: &'p [u8],
     pub span: Range<usize>,
@@ -27,14 +27,14 @@ pub(super) struct Entry<'p> {
 
 /// How much lies in the leaves at or below a page.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Weight {
+pub(crate) struct Weight {
     pub count: u64,
     pub bytes: u64,
 }
 
 /// What a branch knows of a page below it. It is stored as three numbers of eight bytes, big-endian.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Child {
+pub(crate) struct Child {
     pub number: u64,
     pub weight: Weight,
 }

@@ -8,11 +8,12 @@ use peer_ring_core::app::Records;
 use peer_ring_core::planted;
 use peer_ring_core::record::Freshness;
 
-use super::{Event, History, TIMERS, UPDATES, Update, VALUE_BYTES_MAX, Value, key_of};
-use crate::app::{Expiry, record_key};
-use crate::collection::{Kind, bytes_of};
+use super::{Event, TIMERS, UPDATES, Update, VALUE_BYTES_MAX, Value, key_of};
+use crate::head::{Kind, bytes_of};
 use crate::long_key;
+use crate::namespace::History;
 use crate::namespace::Namespace;
+use crate::record::{Expiry, record_key};
 
 const EVENTS_MAX: usize = 16;
 

@@ -10,9 +10,10 @@ use peer_ring_core::planted;
 use serde::{Deserialize, Serialize};
 
 use super::trim::trim;
-use super::{Cursor, History, Keys, Log, TIMERS, UPDATES, Update, hash, numbers, start};
-use crate::app::{RecordKey, record_key};
+use super::{Cursor, Keys, Log, TIMERS, UPDATES, Update, hash, numbers, start};
+use crate::namespace::History;
 use crate::namespace::{Namespace, Namespaces};
+use crate::record::{RecordKey, record_key};
 
 /// A page ends with the command at which it has so many bytes.
 const PAGE_BYTES_MAX: usize = 512 << 10;

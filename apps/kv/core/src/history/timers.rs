@@ -10,9 +10,9 @@ use peer_ring_core::app::Records;
 use serde::{Deserialize, Serialize};
 
 use super::Log;
-use crate::app::record_key;
 use crate::namespace::Namespace;
 use crate::page::slot;
+use crate::record::record_key;
 
 /// A step ends at the next slot when it has so many keys, or so many bytes of them.
 const KEYS_MAX: usize = 1_000;

@@ -5,8 +5,8 @@ use std::ops::{Bound, ControlFlow};
 use peer_ring_core::app::Records;
 
 use super::{TIMERS, UPDATES};
-use crate::app::RecordKey;
 use crate::namespace::{DEFAULT, Namespace, Namespaces};
+use crate::record::RecordKey;
 
 /// The most records that one command looks at, of one kind and namespace; it ends when it has deleted as many.
 const RECORDS_MAX: usize = 1_000;

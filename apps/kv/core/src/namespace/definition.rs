@@ -6,7 +6,7 @@
 use std::num::NonZeroU8;
 use std::ops::RangeInclusive;
 
-use peer_ring_core::app::{App, encode};
+use peer_ring_core::app::encode;
 use peer_ring_core::id::{AppId, Epoch};
 use peer_ring_core::quorum::REPLICAS_MAX;
 use peer_ring_core::ring;
@@ -14,9 +14,9 @@ use serde::{Deserialize, Deserializer, Serialize};
 use thiserror::Error;
 
 use super::{Consistency, Settings};
-use crate::app::Kv;
-use crate::history::History;
-use crate::siblings::Merge;
+use crate::merge::Merge;
+use crate::namespace::History;
+use crate::record::APP_NAME;
 
 const FORMAT: u8 = 1;
 const HISTORY_MS: RangeInclusive<u64> = 1_000..=30 * 24 * 3_600_000;
@@ -233,14 +233,14 @@ impl Definition {
         let keep_ms = history.map(|it| encode(&it.keep_ms)).unwrap_or_default();
         let settings = [&[FORMAT], &encode(&stored)[..], &keep_ms].concat().into();
         let logged_since = history.map_or(Epoch::NONE, |it| it.since);
-        ring::Definition { app: AppId::of(Kv::NAME), n: n.get(), r, w, settings, logged_since }
+        ring::Definition { app: AppId::of(APP_NAME), n: n.get(), r, w, settings, logged_since }
     }
 
     /// Reads a ring's definition; `None` if it is not one of this store.
     #[must_use]
     pub fn of_ring(it: &ring::Definition) -> Option<Self> {
         let stored =
-            it.settings.strip_prefix(&[FORMAT]).filter(|_| it.app == AppId::of(Kv::NAME))?;
+            it.settings.strip_prefix(&[FORMAT]).filter(|_| it.app == AppId::of(APP_NAME))?;
         let (stored, rest) = postcard::take_from_bytes(stored).ok()?;
         let Stored { consistency, merge, ttl_ms, memory_bytes_max, sloppy, cache, is_dropped } =
             stored;

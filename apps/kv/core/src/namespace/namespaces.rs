@@ -6,9 +6,9 @@ use std::num::NonZeroU8;
 use peer_ring_core::ring::Definitions;
 
 use super::{Consistency, DEFAULT, Definition, Namespace, Settings};
-use crate::history::History;
 use crate::level::Level;
-use crate::siblings::Merge;
+use crate::merge::Merge;
+use crate::namespace::History;
 
 /// The namespaces of a store.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -7,7 +7,7 @@ use peer_ring_core::ring::{Goal, Ring};
 use serde::{Deserialize, Serialize};
 
 use super::{Consistency, Definition, Namespace, Namespaces, Settings};
-use crate::siblings::Merge;
+use crate::merge::Merge;
 
 /// `GET /v1/namespaces`.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -3,16 +3,16 @@
 //! The removal leaves a **marker** for each: an empty page whose number is that of the branch, plus [`DETACHED`]. The sweep for
 //! orphans frees such a branch with its leaves, or hands the marker down to the branches below it.
 
-use super::page::Page;
+use crate::head::page::Page;
 
 /// Is added to the number of a detached branch. No page has so high a number.
-pub(super) const DETACHED: u64 = 1 << 63;
+pub(crate) const DETACHED: u64 = 1 << 63;
 
 /// One step frees so many branches. Each has some forty children.
-pub(super) const STEP_MARKERS_MAX: usize = 24;
+pub(crate) const STEP_MARKERS_MAX: usize = 24;
 
 /// The pages to write, or with `None` to delete, to free the branch of `marker`. `read` gives a page.
-pub(super) fn release(
+pub(crate) fn release(
     marker: u64,
     mut read: impl FnMut(u64) -> Option<Vec<u8>>,
 ) -> Vec<(u64, Option<Page>)> {

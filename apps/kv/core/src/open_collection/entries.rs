@@ -15,7 +15,8 @@ use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::{Collection, CollectionError};
+use super::Collection;
+use crate::head::CollectionError;
 
 /// The key of an entry.
 pub(crate) type EntryKey = SmallVec<[u8; 64]>;
@@ -25,7 +26,7 @@ const SIGN: u64 = 1 << 63;
 /// What a list keeps besides entries: the place of its first element. Pushes and pops leave the places of the
 /// others as they are, so a dump can go on where it was.
 #[derive(Default, Serialize, Deserialize)]
-pub(super) struct ListMeta {
+pub(crate) struct ListMeta {
     pub first: i64,
 }
 

@@ -6,7 +6,8 @@ use bytes::Bytes;
 use peer_ring_core::hlc::Stamp;
 use peer_ring_core::id::Epoch;
 
-use super::{Collection, CollectionError, Kind, Lent, Store};
+use super::{Collection, Lent, Store};
+use crate::head::{CollectionError, Kind};
 
 /// A store that writes nothing until it is [closed](KeptOpen::close). So the caller can drop it after any error,
 /// and run the commands one by one.

@@ -10,15 +10,15 @@ use peer_ring_core::id::Epoch;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::entries::{encode, key_of};
-use super::page::Page;
-use super::repair::RawStore;
 use super::tree::{Source, Tree, Writes};
-use super::{Collection, CollectionError, Head, Id, Kind, page_key, split_page_key};
-use crate::app::{Expiry, Found, RecordKey};
+use super::{Collection, page_key, split_page_key};
+use crate::head::page::Page;
+use crate::head::{CollectionError, Head, Id, Kind};
 use crate::history::Event;
 use crate::keyspace::Keyspace;
 use crate::long_key;
 use crate::namespace::Namespace;
+use crate::record::{Expiry, Found, RecordKey};
 
 /// Taking a page apart costs about so many times as much as copying it.
 const PAGE_WORK: u64 = 16;
@@ -58,6 +58,16 @@ pub(crate) trait Store {
     fn epoch(&self) -> Epoch;
 }
 
+/// A store that also shows its records as they are.
+pub(crate) trait RawStore: Store + Source {
+    fn database(&self) -> u8;
+
+    fn value(&self, key: &[u8]) -> Option<Bytes>;
+
+    /// The first `count` of these numbers that have a page.
+    fn page_numbers(&self, id: &Id, numbers: Range<u64>, count: usize) -> Vec<u64>;
+}
+
 /// A keyspace, lent to the collections of one command.
 pub(crate) struct Lent<'k, 'a, 'r> {
     keys: RefCell<&'k mut Keyspace<'a, 'r>>,
@@ -68,7 +78,7 @@ pub(crate) struct Lent<'k, 'a, 'r> {
 }
 
 /// The records that a collection has become.
-pub(super) struct Written {
+pub(crate) struct Written {
     pub key: Bytes,
     event: Event,
     /// `None` deletes the key.

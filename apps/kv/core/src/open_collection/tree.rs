@@ -12,13 +12,14 @@ mod prefetch;
 use std::collections::BTreeMap;
 use std::ops::{ControlFlow, Range};
 
-use super::CollectionError::{self, Damaged};
-use super::Id;
-use super::page::{LEAF_BYTES_MAX, Page, Weight};
+use crate::head::CollectionError;
+use crate::head::CollectionError::Damaged;
+use crate::head::Id;
+use crate::head::page::{LEAF_BYTES_MAX, Page, Weight};
 use descent::Spot;
 
 /// An evicted page is loaded with its siblings up to this size. In a larger tree, the first way down is loaded alone.
-pub(super) const PREFETCHED_BYTES_MAX: u64 = 64 << 10;
+pub(crate) const PREFETCHED_BYTES_MAX: u64 = 64 << 10;
 /// What an entry that was read takes besides its bytes.
 const ENTRY_OVERHEAD_BYTES: u64 = 16;
 
@@ -70,7 +71,7 @@ struct Pages<'s> {
 }
 
 /// What a command has done to a tree.
-pub(super) struct Writes {
+pub(crate) struct Writes {
     pub root: Page,
     /// `None` deletes a page.
     pub pages: Vec<(u64, Option<Page>)>,
@@ -95,7 +96,7 @@ struct Write<'w> {
 
 impl<'s> Tree<'s> {
     /// The tree under `root`. `pages` has its id and its next free number, if it has pages.
-    pub(super) fn new(source: &'s dyn Source, root: Page, pages: Option<(Id, u64)>) -> Self {
+    pub(crate) fn new(source: &'s dyn Source, root: Page, pages: Option<(Id, u64)>) -> Self {
         let (id, next) = pages.unwrap_or((Id::default(), 1));
         let Weight { count, bytes } = root.weight();
         let lone_reads = if bytes <= PREFETCHED_BYTES_MAX { 0 } else { root.height() };
@@ -112,7 +113,7 @@ impl<'s> Tree<'s> {
     }
 
     /// The same tree, reading from `source`, which must have the same pages.
-    pub(super) fn reading_from(self, source: &dyn Source) -> Tree<'_> {
+    pub(crate) fn reading_from(self, source: &dyn Source) -> Tree<'_> {
         let Self { root, len, pages: Pages { id, held, freed, new, lone_reads, reads, .. } } = self;
         Tree { root, len, pages: Pages { source, id, held, freed, new, lone_reads, reads } }
     }
@@ -263,25 +264,25 @@ impl<'s> Tree<'s> {
         Ok(())
     }
 
-    pub(super) fn root(&self) -> &Page {
+    pub(crate) fn root(&self) -> &Page {
         &self.root
     }
 
     /// Puts another root in place of its own, and returns that. No page is freed.
-    pub(super) fn replace_root(&mut self, root: Page) -> Page {
+    pub(crate) fn replace_root(&mut self, root: Page) -> Page {
         self.len = root.weight().count;
         std::mem::replace(&mut self.root, root)
     }
 
     /// Writes or deletes a page that is not under its root.
-    pub(super) fn overwrite(&mut self, number: u64, page: Option<Page>) {
+    pub(crate) fn overwrite(&mut self, number: u64, page: Option<Page>) {
         match page {
             Some(page) => drop(self.pages.held.insert(number, (page, true))),
             None => self.pages.free(number),
         }
     }
 
-    pub(super) fn into_writes(self) -> Writes {
+    pub(crate) fn into_writes(self) -> Writes {
         let Pages { held, freed, new, .. } = self.pages;
         let changed = held.into_iter().filter(|(_, (_, has_changed))| *has_changed);
         let changed = changed.map(|(number, (page, _))| (number, Some(page)));

@@ -12,10 +12,12 @@ use super::stored::{
     COPIES, Copies, DEAD, DELAYED, GroupCopy, KEYED, LEASED, MESSAGES, Meta, ORIGINS,
     ORIGINS_BY_AGE, READY, copy_key, id_in, key_with_id,
 };
-use crate::collection::entries::{EntryKey, decode};
-use crate::collection::rules::{Fate, Rules, add_new, require};
-use crate::collection::tree::Tree;
-use crate::collection::{Collection, CollectionError, Damage};
+use crate::head::CollectionError;
+use crate::open_collection::Collection;
+use crate::open_collection::entries::{EntryKey, decode};
+use crate::open_collection::rules::Damage;
+use crate::open_collection::rules::{Fate, Rules, add_new, require};
+use crate::open_collection::tree::Tree;
 
 /// The rules of a shard with this head.
 #[derive(Default, Deserialize)]

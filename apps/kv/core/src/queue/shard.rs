@@ -19,10 +19,11 @@ use super::{
     Answer, BATCH_MAX, BODY_BYTES_MAX, Delivery, GROUPS_MAX, GroupStats, Message, MessageId,
     Published, Receipt, Refusal, Settings, State, Stats, Step, Task, Verdict, ensure,
 };
-use crate::collection::entries::{encode, key_of};
-use crate::collection::{Collection, CollectionError, Kind, Store};
+use crate::head::{CollectionError, Kind};
 use crate::history::Event;
 use crate::namespace::Namespace;
+use crate::open_collection::entries::{encode, key_of};
+use crate::open_collection::{Collection, Store};
 
 /// How many messages one step tidies for one reason. It is more than one step adds.
 const TIDIED_MAX: u32 = 2 * BATCH_MAX;

@@ -20,9 +20,10 @@ use peer_ring_core::planted;
 use serde::{Deserialize, Serialize};
 
 use super::{Settings, State};
-use crate::collection::entries::{EntryKey, decode, encode, key_of};
-use crate::collection::tree::Entry;
-use crate::collection::{Collection, CollectionError};
+use crate::head::CollectionError;
+use crate::open_collection::Collection;
+use crate::open_collection::entries::{EntryKey, decode, encode, key_of};
+use crate::open_collection::tree::Entry;
 
 pub(crate) const MESSAGES: &[u8] = b"m";
 pub(super) const ORIGINS: &[u8] = b"o";

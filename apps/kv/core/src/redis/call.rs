@@ -5,7 +5,8 @@ use std::ops::Range;
 use bytes::Bytes;
 use peer_ring_fronts::resp::arguments::Arguments;
 
-use crate::collection::{Collection, Kind, Store};
+use crate::head::Kind;
+use crate::open_collection::{Collection, Store};
 use crate::redis::row::Row;
 use crate::redis::times::integer;
 use crate::redis::{CommandError, Value};

@@ -14,6 +14,3 @@ pub(super) mod range;
 pub(super) mod set;
 pub(super) mod sorted;
 pub(super) mod stream;
-mod stream_rules;
-
-pub(crate) use stream_rules::StreamRules;

@@ -1,6 +1,6 @@
 //! The table of all Redis commands, which is made from the rows of their families while compiling.
 
-use crate::collection::Store;
+use crate::open_collection::Store;
 use crate::redis::call::Call;
 use crate::redis::collections::{algebra, group, hash, list, pending, range, set, sorted, stream};
 use crate::redis::row::{Handler, Row};

@@ -2,9 +2,9 @@
 
 use thiserror::Error;
 
-use crate::change::{TooLarge, Unmet};
-use crate::collection::CollectionError;
+use crate::head::CollectionError;
 use crate::redis::Value;
+use crate::unmet::{TooLarge, Unmet};
 
 /// Why a command on keys fails.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]

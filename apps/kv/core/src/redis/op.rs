@@ -4,13 +4,14 @@ use bytes::Bytes;
 use peer_ring_core::key::Key;
 use serde::{Deserialize, Serialize};
 
-use crate::app::Expiry;
-use crate::change::{Sizes, TooLarge};
+use crate::change::Sizes;
 use crate::collection::Inspection;
 use crate::history::TimerPass;
 use crate::long_key;
+use crate::record::Expiry;
 use crate::redis::row::Row;
 use crate::redis::{CommandError, Query, Value, Watched, Words};
+use crate::unmet::TooLarge;
 
 /// The most that a command or a key adds to the encoding of a program.
 const ENTRY_BYTES: usize = 48;

@@ -4,8 +4,8 @@ use bytes::Bytes;
 use peer_ring_core::actor::Wall;
 use serde::{Deserialize, Serialize};
 
-use crate::app::Found;
-use crate::collection::{CollectionError, Kind, bytes_of};
+use crate::head::{CollectionError, Kind, bytes_of};
+use crate::record::Found;
 use crate::redis::times::{Unit, integer};
 use crate::redis::{CommandError, Value};
 

@@ -13,9 +13,9 @@ use peer_ring_fronts::resp::flags::Flags;
 use peer_ring_fronts::resp::spec::{CommandGroup, Need};
 use peer_ring_fronts::{CommandSpec, KeyPositions, Limits, Request};
 
-use crate::app::Expiry;
-use crate::collection::Kind;
+use crate::head::Kind;
 use crate::keyspace::Keyspace;
+use crate::record::Expiry;
 use crate::redis::call::Call;
 use crate::redis::parse::Input;
 use crate::redis::{CommandError, Op, Value};

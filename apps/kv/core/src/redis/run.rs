@@ -5,12 +5,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use peer_ring_core::planted;
 
-use crate::app::{Expiry, Found, Publishing, Reply};
 use crate::change::Edit;
-use crate::collection::entries::encode;
-use crate::collection::{CollectionError, Lent, Store};
+use crate::head::CollectionError;
 use crate::history::Event;
 use crate::keyspace::Keyspace;
+use crate::open_collection::entries::encode;
+use crate::open_collection::{Lent, Store};
+use crate::record::{Expiry, Found};
 use crate::redis::op::{ExpireIf, Program};
 use crate::redis::row::Handler;
 use crate::redis::together::OneByOne;
@@ -29,14 +30,22 @@ pub(crate) struct Runner<'k, 'a, 'r> {
     pub published: Vec<Vec<Bytes>>,
 }
 
+/// What a program has done.
+pub(crate) struct Ran {
+    /// The reply to each command; `None` if a watched key has changed.
+    pub replies: Option<Vec<Value>>,
+    /// The words of each `PUBLISH`.
+    pub published: Vec<Vec<Bytes>>,
+}
+
 impl Program {
     /// Runs all commands, unless a watched key has changed.
     ///
     /// As in Redis, a command's own error does not undo the others. One that meets a [limit](CommandError::is_a_limit)
     /// undoes all, unless they are only neighbours in a pipeline.
-    pub(crate) fn run(self, keys: &mut Keyspace<'_, '_>) -> Reply {
+    pub(crate) fn run(self, keys: &mut Keyspace<'_, '_>) -> Ran {
         if !self.watched.iter().all(|it| it.is_unchanged(keys)) {
-            return Reply::Redis(None);
+            return Ran { replies: None, published: Vec::new() };
         }
         let is_marked = matches!(self.ops.first(), Some(Op::Say(first)) if *first == TRANSACTION);
         let drains = |op: &Op| matches!(op, Op::Collection(words) if words.row().is_some_and(|row| row.is_draining));
@@ -68,7 +77,10 @@ impl Program {
                             {
                                 runner.keys.records.discard_writes();
                                 let wanted = if is_marked { 1 } else { count };
-                                return Reply::Redis(Some(vec![error.into(); wanted]));
+                                return Ran {
+                                    replies: Some(vec![error.into(); wanted]),
+                                    published: Vec::new(),
+                                };
                             }
                             reply => reply.unwrap_or_else(Value::from),
                         };
@@ -78,12 +90,7 @@ impl Program {
                 }
             }
         }
-        match runner.published.is_empty() {
-            true => Reply::Redis(Some(replies)),
-            false => {
-                Reply::Publishing(Box::new(Publishing { replies, commands: runner.published }))
-            }
-        }
+        Ran { replies: Some(replies), published: runner.published }
     }
 }
 

@@ -5,7 +5,7 @@ use peer_ring_fronts::Request;
 use peer_ring_fronts::resp::arguments::Arguments;
 use peer_ring_fronts::resp::spec::Need;
 
-use crate::app::Expiry;
+use crate::record::Expiry;
 use crate::redis::parse::Input;
 use crate::redis::row::{LevelCommand, Row, Spread, rows};
 use crate::redis::times::Unit;

@@ -4,7 +4,7 @@ use peer_ring_core::actor::Wall;
 use peer_ring_fronts::resp::arguments;
 use serde::{Deserialize, Serialize};
 
-use crate::app::Expiry;
+use crate::record::Expiry;
 use crate::redis::CommandError;
 
 /// The unit and origin of a time.

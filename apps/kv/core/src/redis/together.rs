@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use peer_ring_fronts::KeyPositions;
 
-use crate::collection::KeptOpen;
+use crate::open_collection::KeptOpen;
 use crate::redis::run::Runner;
 use crate::redis::{Op, Value, Words};
 

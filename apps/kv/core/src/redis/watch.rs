@@ -5,9 +5,9 @@ use peer_ring_core::record::{Freshness, Version};
 use peer_ring_core::replica::Watermark;
 use serde::{Deserialize, Serialize};
 
-use crate::app::{Expiry, Found};
 use crate::change::Tag;
 use crate::keyspace::Keyspace;
+use crate::record::{Expiry, Found};
 
 /// A key, and its state when `WATCH` read it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -15,9 +15,10 @@ use peer_ring_fronts::resp::failure::fail;
 
 use super::node::NodeRequests;
 use super::reply_format::{StoreResult, write_reply, write_value};
-use crate::app::{Action, Expiry, Found, Reply};
+use crate::app::{Action, Reply};
 use crate::change::{Change, Edit, Shown};
-use crate::collection::CollectionError;
+use crate::head::CollectionError;
+use crate::record::{Expiry, Found};
 use crate::redis::{CommandError, ExpireIf, KeyOp, Op, SetOp};
 use crate::ttl::PAST;
 

@@ -15,8 +15,9 @@ use peer_ring_fronts::{Request, Writer};
 use super::node::NodeRequests;
 use super::refusal::RequestRefusal;
 use super::reply_format::{StoreResult, write_value};
-use crate::app::{Action, Expiry, Reply};
-use crate::collection::entries::decode;
+use crate::app::{Action, Reply};
+use crate::open_collection::entries::decode;
+use crate::record::Expiry;
 use crate::redis::{Program, Value, WatchedState};
 
 /// A multi-key request.

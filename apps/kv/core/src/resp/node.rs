@@ -11,7 +11,7 @@ use super::tag::{ReadKind, Tag};
 use super::terms::NamespaceTerms;
 use super::transaction::Watches;
 use crate::app::{Action, Command, Quorum};
-use crate::long_key;
+use crate::long_action;
 use crate::namespace::Namespace;
 
 /// The node, as a session sees it.
@@ -137,7 +137,7 @@ impl NodeRequests<'_> {
     /// Sends one part of the request.
     #[inline]
     pub fn ask(&mut self, part: u32, action: Action) {
-        self.ask_in(part, long_key::is_long(&action), action);
+        self.ask_in(part, long_action::is_long(&action), action);
     }
 
     /// Sends a part whose key is already in stored form, without converting long keys.
@@ -173,7 +173,7 @@ impl NodeRequests<'_> {
             program.keys().for_each(|key| self.order.begin(tag, key, KeyAccess::Write));
         }
         self.flow.asked(reads != ReadKind::NoValue);
-        self.command.action = if is_long { long_key::kept(action) } else { action };
+        self.command.action = if is_long { long_action::kept(action) } else { action };
         self.node.ask(tag, self.command);
         self.command.action = NOTHING;
     }

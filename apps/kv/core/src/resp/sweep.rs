@@ -10,11 +10,12 @@ use peer_ring_fronts::resp::failure::fail;
 
 use super::node::NodeRequests;
 use super::reply_format::StoreResult;
-use crate::app::{Action, CLEAR_KEYS_MAX, CLEAR_LOGGED_KEYS_MIN, Reply};
-use crate::collection::Kind;
+use crate::app::{Action, CLEAR_LOGGED_KEYS_MIN, Reply};
 use crate::cursor::Cursor;
 use crate::glob;
+use crate::head::Kind;
 use crate::listing::Listing;
+use crate::record::CLEAR_KEYS_MAX;
 
 /// The maximum number of partitions in flight for one request.
 const PARALLEL_MAX: u32 = 32;

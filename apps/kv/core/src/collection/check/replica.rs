@@ -5,11 +5,12 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 
 use super::Stored;
-use crate::app::split_record_key;
-use crate::collection::tree::Source;
-use crate::collection::{Id, Kind, page_key};
+use crate::head::{Id, Kind};
 use crate::long_key;
 use crate::namespace::Namespace;
+use crate::open_collection::page_key;
+use crate::open_collection::tree::Source;
+use crate::record::split_record_key;
 
 /// The pages of one namespace among such records.
 struct Pages<'r> {

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
-use super::Damage;
-use crate::collection::Id;
-use crate::collection::page::{Child, Page};
-use crate::collection::tree::{PREFETCHED_BYTES_MAX, Source};
+use crate::head::Id;
+use crate::head::page::{Child, Page};
+use crate::open_collection::rules::Damage;
+use crate::open_collection::tree::{PREFETCHED_BYTES_MAX, Source};
 
 /// Takes the rank, the key and the value of an entry, and says whether to go on.
 type Visit<'v> = dyn FnMut(u64, &[u8], &[u8]) -> ControlFlow<()> + 'v;

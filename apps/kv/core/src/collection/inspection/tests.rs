@@ -5,10 +5,12 @@ use std::collections::BTreeSet;
 use proptest::prelude::*;
 
 use super::*;
-use crate::collection::page::Page;
-use crate::collection::tree::Entry;
-use crate::collection::{Head, Progress, Store, damaged_keys, split_page_key};
+use crate::collection::{Progress, damaged_keys};
+use crate::head::Head;
+use crate::head::page::Page;
 use crate::namespace::Namespace;
+use crate::open_collection::tree::Entry;
+use crate::open_collection::{Store, split_page_key};
 use crate::queue::{self, Message, Origin, Settings, Task, Verdict};
 use crate::redis::command::find;
 use crate::redis::{CommandError, Value, Words};

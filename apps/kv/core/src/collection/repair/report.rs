@@ -4,8 +4,8 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::collection::Kind;
-use crate::collection::rules::Fate;
+use crate::head::Kind;
+use crate::open_collection::rules::Fate;
 
 /// The counts of one repair. All but `kept` and `missing_pages` count entries of the tree.
 #[derive(Debug, Serialize, Deserialize)]

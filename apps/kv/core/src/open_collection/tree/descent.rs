@@ -3,9 +3,9 @@
 use std::ops::{ControlFlow, Range};
 
 use super::{At, PREFETCHED_BYTES_MAX, Pages, Result, Visit, Write};
-use crate::collection::CollectionError::Damaged;
-use crate::collection::detached::DETACHED;
-use crate::collection::page::{Child, LEAF_BYTES_MAX, Page};
+use crate::head::CollectionError::Damaged;
+use crate::head::page::{Child, LEAF_BYTES_MAX, Page};
+use crate::open_collection::detached::DETACHED;
 
 /// While it holds so many pages, a tree does not keep the leaves that it only reads.
 const HELD_PAGES_MAX: usize = 64;
@@ -64,9 +64,8 @@ impl Pages<'_> {
         if page.height() == 0 {
             let mut entries =
                 (0..ranks.end).zip(page.entries()).filter(|(rank, _)| *rank >= ranks.start);
-            let mut visit = |(_, entry): (u64, crate::collection::page::Entry<'_>)| {
-                visit(entry.key, entry.value)
-            };
+            let mut visit =
+                |(_, entry): (u64, crate::head::page::Entry<'_>)| visit(entry.key, entry.value);
             return Ok(match is_backwards {
                 true => entries.collect::<Vec<_>>().into_iter().rev().try_for_each(&mut visit),
                 false => entries.try_for_each(&mut visit),

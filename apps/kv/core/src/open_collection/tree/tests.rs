@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use proptest::prelude::*;
 
 use super::*;
-use crate::collection::detached::{DETACHED, release};
+use crate::open_collection::detached::{DETACHED, release};
 
 /// A stored tree.
 #[derive(Default)]

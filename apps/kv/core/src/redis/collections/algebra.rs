@@ -5,9 +5,10 @@ use std::ops::Range;
 
 use super::members::size;
 use super::sorted::scored;
-use crate::collection::entries::{decode_score, member_key};
-use crate::collection::{Collection, CollectionError, Kind};
+use crate::head::{CollectionError, Kind};
 use crate::history::Event;
+use crate::open_collection::Collection;
+use crate::open_collection::entries::{decode_score, member_key};
 use crate::redis::call::{Call, Result, float};
 use crate::redis::row::{Row, rows};
 use crate::redis::{CommandError, Shape, Value};

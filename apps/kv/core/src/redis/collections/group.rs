@@ -4,13 +4,14 @@ use std::ops::ControlFlow;
 
 use bytes::Bytes;
 use peer_ring_fronts::resp::arguments::Arguments;
-use serde::{Deserialize, Serialize};
 
-use super::pending::Pending;
-use super::stream::{Id, Meta, entries, first_of, length};
-use crate::collection::Collection;
-use crate::collection::entries::{EntryKey, decode, encode, key_of};
+use super::stream::{entries, first_of, length};
 use crate::history::Event;
+use crate::open_collection::Collection;
+use crate::open_collection::entries::{EntryKey, decode, encode, key_of};
+use crate::open_collection::stream::Group;
+use crate::open_collection::stream::Pending;
+use crate::open_collection::stream::{Id, Meta};
 use crate::redis::call::{Call, Result};
 use crate::redis::row::{Row, rows};
 use crate::redis::{CommandError, Shape, Value};
@@ -33,17 +34,6 @@ pub(in crate::redis) const ROWS: &[Row] = rows! { Stream;
         "Describes a stream, its groups or their consumers."
         => Run(|call| call.describe());
 };
-
-/// A group of a stream.
-#[derive(Serialize, Deserialize)]
-pub(super) struct Group {
-    #[serde(skip)]
-    pub name: Bytes,
-    /// The last id that was delivered to it.
-    pub last: Id,
-    /// How many of all entries ever added lie up to that id, if that is known.
-    pub read: Option<u64>,
-}
 
 /// What the progress of a group depends on.
 #[derive(Clone, Copy)]
@@ -282,7 +272,7 @@ impl Group {
     }
 
     /// Notes that the entry after its last one is delivered.
-    pub fn advance(&mut self, id: Id, extent: &Extent) {
+    pub(super) fn advance(&mut self, id: Id, extent: &Extent) {
         self.read = match self.read {
             Some(read) if !extent.has_gap_from(id) => Some(read.saturating_add(1)),
             _ => extent.added_up_to(id),

@@ -1,7 +1,7 @@
 //! Hashes.
 
-use crate::collection::entries::member_key;
 use crate::history::Event;
+use crate::open_collection::entries::member_key;
 use crate::redis::call::{Call, Result};
 use crate::redis::row::{Row, rows};
 use crate::redis::times::integer;

@@ -3,8 +3,8 @@
 use std::ops::{ControlFlow, Range};
 
 use super::blocking;
-use crate::collection::Collection;
 use crate::history::Event;
+use crate::open_collection::Collection;
 use crate::redis::call::{Call, Result, ranks};
 use crate::redis::row::{Row, rows};
 use crate::redis::{CommandError, Value};

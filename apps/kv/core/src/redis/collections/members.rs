@@ -5,11 +5,12 @@ use std::ops::ControlFlow;
 
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use crate::collection::entries::{decode_score, hash_key, member_key, split_member_key};
-use crate::collection::tree::Entry;
-use crate::collection::{Collection, CollectionError, Kind};
 use crate::glob;
+use crate::head::{CollectionError, Kind};
 use crate::history::Event;
+use crate::open_collection::Collection;
+use crate::open_collection::entries::{decode_score, hash_key, member_key, split_member_key};
+use crate::open_collection::tree::Entry;
 use crate::redis::call::{Call, Result};
 use crate::redis::{CommandError, Shape, Value};
 

@@ -4,14 +4,16 @@ use std::ops::{ControlFlow, Range};
 
 use bytes::Bytes;
 use peer_ring_fronts::resp::arguments::Arguments;
-use serde::{Deserialize, Serialize};
 
 use super::blocking::Read;
-use super::group::{Extent, Group};
-use super::stream::{Id, Meta, after, between, entries, entry_key, first_of, shown};
-use crate::collection::Collection;
-use crate::collection::entries::{decode, encode};
+use super::group::Extent;
+use super::stream::{after, between, entries, entry_key, first_of, shown};
 use crate::history::Event;
+use crate::open_collection::Collection;
+use crate::open_collection::entries::{decode, encode};
+use crate::open_collection::stream::Group;
+use crate::open_collection::stream::Pending;
+use crate::open_collection::stream::{Id, Meta};
 use crate::redis::call::{Call, Result};
 use crate::redis::row::{Row, rows};
 use crate::redis::{CommandError, Shape, Value};
@@ -41,16 +43,6 @@ pub(in crate::redis) const ROWS: &[Row] = rows! { Stream;
         "Delivers entries to a consumer of a group, and may wait for them."
         => Run(|call| call.read_streams()), runs_together();
 };
-
-/// An entry that was delivered to a group, and not acknowledged.
-#[derive(Clone, Default, Serialize, Deserialize)]
-pub(super) struct Pending {
-    pub consumer: Bytes,
-    /// When it was last delivered.
-    pub at: u64,
-    /// How often.
-    pub count: u64,
-}
 
 /// A group, while entries are delivered to one of its consumers.
 struct Delivery<'s> {

@@ -3,9 +3,9 @@
 use std::ops::Range;
 
 use super::sorted::{read, scored, take};
-use crate::collection::Collection;
-use crate::collection::entries::{score_key, split_score_key};
 use crate::history::Event;
+use crate::open_collection::Collection;
+use crate::open_collection::entries::{score_key, split_score_key};
 use crate::redis::call::{Call, Result, ranks};
 use crate::redis::row::{Row, rows};
 use crate::redis::{CommandError, Value};

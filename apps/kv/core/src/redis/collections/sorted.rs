@@ -6,9 +6,9 @@ use peer_ring_fronts::Request;
 use peer_ring_fronts::resp::spec::Need;
 
 use super::blocking;
-use crate::collection::Collection;
-use crate::collection::entries::{decode_score, member_key, score_key, split_score_key};
 use crate::history::Event;
+use crate::open_collection::Collection;
+use crate::open_collection::entries::{decode_score, member_key, score_key, split_score_key};
 use crate::redis::call::{Call, Result, float};
 use crate::redis::row::{Row, rows};
 use crate::redis::{CommandError, Shape, Value};

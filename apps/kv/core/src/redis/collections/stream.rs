@@ -1,23 +1,12 @@
-//! Streams, apart from their groups.
-//!
-//! | key | value | what it is |
-//! |---|---|---|
-//! | `c`, group, consumer | when it was last seen | a consumer |
-//! | `g`, the group's name | `Group` | a group |
-//! | `p`, group, id | `Pending` | an entry that was delivered, and not acknowledged |
-//! | `x`, id | its fields and values | an entry |
-//!
-//! In a key, a group is its name behind its length in four bytes, and an id has sixteen bytes. Both are big-endian.
-//! Values are in postcard.
+//! Streams, apart from their groups. `open_collection/stream.rs` has their stored form.
 
 use std::fmt;
 use std::ops::Range;
 
-use serde::{Deserialize, Serialize};
-
-use crate::collection::Collection;
-use crate::collection::entries::{EntryKey, decode, encode, key_of};
 use crate::history::Event;
+use crate::open_collection::Collection;
+use crate::open_collection::entries::{EntryKey, decode, encode, key_of};
+use crate::open_collection::stream::{Id, Meta};
 use crate::redis::call::{Call, Result};
 use crate::redis::row::{Row, rows};
 use crate::redis::{CommandError, Value};
@@ -52,20 +41,6 @@ pub(in crate::redis) const ROWS: &[Row] = rows! { Stream;
         "Removes the oldest entries of a stream."
         => Run(|call| call.trim_stream());
 };
-
-/// The id of an entry: a time in the upper half, and a sequence number in the lower.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(super) struct Id(pub u128);
-
-/// What a stream keeps besides entries.
-#[derive(Clone, Copy, Default, Serialize, Deserialize)]
-pub(super) struct Meta {
-    pub last: Id,
-    /// The greatest id that `XDEL` has deleted.
-    pub deleted: Id,
-    /// How many entries were ever added.
-    pub added: u64,
-}
 
 /// How `XADD` or `XTRIM` trims.
 #[derive(Default)]
@@ -314,11 +289,6 @@ impl Id {
         let (time, sequence) =
             (time.parse().ok(), given.map_or(Some(sequence), |it| it.parse().ok()));
         time.zip(sequence).map(|(time, sequence)| Self::new(time, sequence)).ok_or(BAD_ID)
-    }
-
-    /// The id with which a key ends.
-    pub fn in_key(key: &[u8]) -> Self {
-        Self(key.last_chunk().map_or(0, |id| u128::from_be_bytes(*id)))
     }
 
     pub fn key(self, prefix: &[u8]) -> EntryKey {

@@ -9,15 +9,14 @@ use peer_ring_core::actor::Wall;
 use peer_ring_core::hlc::Stamp;
 use peer_ring_core::id::Epoch;
 
-use crate::app::record_key;
-use crate::collection::page::Page;
-use crate::collection::repair::RawStore;
-use crate::collection::store::Written;
-use crate::collection::tree::{Source, Tree};
-use crate::collection::{
-    Collection, CollectionError, Head, Id, Kind, Store, page_key, split_page_key,
-};
+use crate::head::page::Page;
+use crate::head::{CollectionError, Head, Id, Kind};
 use crate::namespace::Namespace;
+use crate::open_collection::store::RawStore;
+use crate::open_collection::store::Written;
+use crate::open_collection::tree::{Source, Tree};
+use crate::open_collection::{Collection, Store, page_key, split_page_key};
+use crate::record::record_key;
 
 pub type Records = BTreeMap<Vec<u8>, Vec<u8>>;
 
