@@ -11,14 +11,13 @@ use bytes::Bytes;
 use peer_ring::{Failure, Handle, Key};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::app::{Action, Command, Kv, Quorum, Reply};
-use crate::backup::{Entry, export};
-use crate::change::Sizes;
+use crate::app::Kv;
+use crate::backup::export;
 use crate::collection::entries::{decode, encode};
 use crate::collection::{self, Finding, Inspection, Kind};
+use crate::inspection::{ask, damage_of};
 use crate::long_key;
 use crate::namespace::Namespace;
-use crate::redis::{Op, Program, Value};
 
 /// A larger collection is not checked with its page of keys.
 const SMALL_BYTES_MAX: u64 = 1 << 20;
@@ -135,32 +134,17 @@ pub(crate) async fn page(
     for head in stored.entries {
         let Some(kind) = Kind::of(&head.value) else { continue };
         let is_small = collection::bytes_of(&head.value) <= SMALL_BYTES_MAX;
-        let damage = if is_small { damage_of(handle, namespace, &head).await? } else { None };
+        let damage = if is_small {
+            damage_of(handle, namespace, &head.key, &head.value).await?
+        } else {
+            None
+        };
         match damage {
             None if is_small => page.sound += 1,
             _ => page.others.push(ListedKey { key: head.key, kind: kind.as_str().into(), damage }),
         }
     }
     Ok(page)
-}
-
-/// Checks all of the collection with this head, and says what is wrong with it.
-pub(crate) async fn damage_of(
-    handle: &Handle<Kv>,
-    namespace: &Namespace,
-    head: &Entry,
-) -> Result<Option<String>, Failure> {
-    if collection::position_of_pages(&head.value).is_none() {
-        return Ok(collection::damage_of_lone_head(&head.value));
-    }
-    let mut step = Inspection { key: Some(head.key.clone()), ..Inspection::default() };
-    loop {
-        match ask(handle, namespace, long_key::position(&head.key), step.clone()).await? {
-            Finding::Next(cursor) => step.from = cursor,
-            Finding::Damaged(reason) => return Ok(Some(reason)),
-            Finding::Sound | Finding::Repaired(_) => return Ok(None),
-        }
-    }
 }
 
 /// Runs `step` and those that follow it, for a short time.
@@ -180,30 +164,6 @@ pub(crate) async fn run(
         }
     }
     Ok(KeyStatus::Unfinished { cursor: BASE64_STANDARD.encode(encode(&step.from)) })
-}
-
-async fn ask(
-    handle: &Handle<Kv>,
-    namespace: &Namespace,
-    at: Key,
-    step: Inspection,
-) -> Result<Finding, Failure> {
-    let (position, repairs, ops) = (at.position(), step.repairs, vec![Op::Inspect(step.into())]);
-    let program =
-        Program { position, watched: Vec::new(), ops, sizes: Sizes::default(), ttl_ms: None };
-    let action = Action::Redis(program.into());
-    let command = Command { namespace: namespace.clone(), quorum: Quorum::default(), action };
-    let reply = handle.ask(command).await;
-    match reply.map_err(|failure| if repairs { failure } else { failure.without_effect() })? {
-        Reply::Redis(Some(replies)) => match &replies[..] {
-            [Value::Bulk(finding)] => decode(finding).or(Err(Failure::BadCommand)),
-            _ => Err(Failure::BadCommand),
-        },
-        Reply::Rejected(why) if repairs => Ok(Finding::Damaged(why.to_string())),
-        // Its namespace is being dropped.
-        Reply::Rejected(_) => Ok(Finding::Sound),
-        _ => Err(Failure::BadCommand),
-    }
 }
 
 fn to_base64<S: Serializer>(bytes: &Bytes, to: S) -> Result<S::Ok, S::Error> {

@@ -18,6 +18,8 @@ pub mod client;
 pub mod fronts;
 #[cfg(feature = "server")]
 mod http;
+#[cfg(feature = "server")]
+mod inspection;
 pub mod resp;
 #[cfg(feature = "server")]
 mod waiters;

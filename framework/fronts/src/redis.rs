@@ -7,7 +7,7 @@
 //! ```
 //!
 //! Each connection is one task on one of the node's threads (`connection.rs`). It does the I/O for a
-//! [`Session`](session::Session), which interprets requests. The store has its own session, and `module_session.rs` is
+//! [`Session`](connection::Session), which interprets requests. The store has its own session, and `module_session.rs` is
 //! that of a node without the store. Both keep what they know of their client in a
 //! [`SessionState`](state::SessionState), and share the commands that are about the connection.
 
@@ -26,7 +26,6 @@ mod kill;
 pub(crate) mod module_session;
 pub mod pushes;
 pub mod replies;
-pub mod session;
 pub mod state;
 mod suspension;
 pub mod tracking;

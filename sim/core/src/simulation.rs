@@ -5,7 +5,7 @@
 //! ```
 //! use std::time::Duration;
 //!
-//! use peer_ring_kv::{Action, Command, Kv, Reply};
+//! use peer_ring_kv_core::{Action, Command, Kv, Reply};
 //! # use peer_ring_sim_core as peer_ring_sim;
 //! use peer_ring_sim::Simulation;
 //!

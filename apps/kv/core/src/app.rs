@@ -322,7 +322,7 @@ impl App for Kv {
 }
 
 impl Kv {
-    /// Runs a [step of a drop](crate::namespace::purge).
+    /// Runs a [step of a drop](crate::purge).
     fn purge(
         &self,
         records: &mut Records<'_>,

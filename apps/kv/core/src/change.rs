@@ -1,7 +1,7 @@
 //! Changes of one key that depend on its value: compare-and-set, counters, appends.
 //!
 //! ```
-//! use peer_ring_kv::change::{Change, Condition, Edit};
+//! use peer_ring_kv_core::change::{Change, Condition, Edit};
 //!
 //! let edit = Edit::Put { value: "mine".into(), expires: None };
 //! let lock = Change::new(edit).only_if(Condition::Absent);

@@ -16,7 +16,7 @@ use crate::collection::{
 };
 use crate::namespace::{Namespace, Settings, configured_name};
 use crate::page::slot;
-use crate::{check, long_key};
+use crate::{inspection, long_key};
 
 /// The number of keys after which a page ends.
 const PAGE_KEYS_MAX: u32 = 2_048;
@@ -94,7 +94,8 @@ async fn with_chunks(
             entries.push(entry);
             continue;
         };
-        let damage = match check::damage_of(handle, namespace, &entry).await {
+        let damage = match inspection::damage_of(handle, namespace, &entry.key, &entry.value).await
+        {
             // An owner of an earlier release notices only missing pages, while it dumps.
             Err(Failure::BadCommand) => None,
             damage => damage?,

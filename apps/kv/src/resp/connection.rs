@@ -9,7 +9,6 @@ use peer_ring_fronts::class::Outcome;
 use peer_ring_fronts::listener::Accepted;
 use peer_ring_fronts::redis::connection::{self, CloseReason, Connection, WaitEnd};
 use peer_ring_fronts::redis::front::RedisFront;
-use peer_ring_fronts::redis::session;
 use peer_ring_fronts::redis::state::{SessionPushes, SessionState};
 use peer_ring_fronts::{Request, Value, Writer};
 use peer_ring_kv_core::resp::reply_format::StoreResult;
@@ -40,7 +39,7 @@ pub(crate) fn acceptor(
     })
 }
 
-impl session::Session for Session<SessionPort> {
+impl connection::Session for Session<SessionPort> {
     type Answer = (u64, StoreResult);
     type Work = Work;
     type Blocked = Box<Attempts>;

@@ -83,7 +83,7 @@ struct QueuedRequest {
 }
 
 /// What the caller must do after starting a request. The result of attempts goes to [`Session::end_attempts`].
-pub(super) type NextAction = peer_ring_fronts::redis::session::NextAction<Work, Box<Attempts>>;
+pub(super) type NextAction = peer_ring_fronts::redis::connection::NextAction<Work, Box<Attempts>>;
 
 /// A request that is awaited before the next one starts.
 pub(super) enum Work {

@@ -1,5 +1,6 @@
 //! One client's connection: performs the I/O for its [`Session`].
 
+mod session;
 mod socket;
 
 use std::future::poll_fn;
@@ -12,8 +13,9 @@ use bytes::BytesMut;
 use peer_ring::Failure;
 use peer_ring::security::{Stream, audit};
 
+pub use session::{NextAction, Session};
+
 use super::front::RedisFront;
-use super::session::{NextAction, Session};
 use super::state::SessionState;
 use crate::budget::Share;
 use crate::closing;

@@ -9,10 +9,9 @@ use std::time::Duration;
 
 use super::catalogue::write_command;
 use super::client::write_client;
-use super::connection::{self, CloseReason, Connection};
+use super::connection::{self, CloseReason, Connection, NextAction, Session};
 use super::front::{AppCommands, RedisFront};
 use super::hello::write_hello;
-use super::session::{NextAction, Session};
 use super::state::{SessionPushes, SessionState, write_pong_as_push};
 use crate::class::Outcome;
 use crate::listener::Accepted;

@@ -16,7 +16,7 @@ use crate::redis::op::{ExpireIf, Program};
 use crate::redis::row::Handler;
 use crate::redis::together::OneByOne;
 use crate::redis::{
-    Call, CommandError, KeyOp, Op, SetOp, TRANSACTION, Value, WatchedState, float, query,
+    CommandError, KeyOp, Op, SetOp, TRANSACTION, Value, WatchedState, float, query,
 };
 
 /// Runs the commands of one program.
@@ -161,14 +161,9 @@ impl<'a, 'r> Runner<'_, 'a, 'r> {
         Lent::new(self.keys, self.position, self.fresh)
     }
 
-    #[cfg(feature = "lua")]
-    fn eval(&mut self, call: &Call) -> Result<Value, CommandError> {
-        crate::redis::script::run(self, call)
-    }
-
     #[cfg(not(feature = "lua"))]
-    #[expect(clippy::unused_self, reason = "with the feature, it runs the script")]
-    fn eval(&mut self, _: &Call) -> Result<Value, CommandError> {
+    #[expect(clippy::unused_self, reason = "with the feature, `script.rs` has this method")]
+    fn eval(&mut self, _: &super::Call) -> Result<Value, CommandError> {
         Err(CommandError::NoLua)
     }
 

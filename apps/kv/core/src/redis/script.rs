@@ -93,24 +93,26 @@ fn may_write(source: &[u8]) -> Result<bool, Value> {
     Ok(may_write)
 }
 
-/// Runs a script. As in Redis, what it has written before an error of its own stays.
-///
-/// # Errors
-/// It was stopped, or has failed after it missed something that Redis has.
-pub(crate) fn run(runner: &mut Runner<'_, '_, '_>, call: &Call) -> Result<Value, CommandError> {
-    let mut is_ours = false;
-    let result = with_engine(|engine| {
-        let script = engine.compile(&call.source)?;
-        let may_write = call.may_write && may_write(&call.source)?;
-        let result = engine.budget.guard(engine.call(script, runner, call, may_write));
-        let reply = result.unwrap_or_else(|cause| failure(&cause));
-        let stop = engine.budget.take_stop();
-        is_ours = stop.is_some() || engine.budget.has_missed();
-        Ok(stop.unwrap_or(reply))
-    });
-    match result.unwrap_or_else(|error| error) {
-        Value::Error(text) if is_ours => Err(CommandError::Stopped(text)),
-        reply => Ok(reply),
+impl Runner<'_, '_, '_> {
+    /// Runs a script. As in Redis, what it has written before an error of its own stays.
+    ///
+    /// # Errors
+    /// It was stopped, or has failed after it missed something that Redis has.
+    pub(super) fn eval(&mut self, call: &Call) -> Result<Value, CommandError> {
+        let mut is_ours = false;
+        let result = with_engine(|engine| {
+            let script = engine.compile(&call.source)?;
+            let may_write = call.may_write && may_write(&call.source)?;
+            let result = engine.budget.guard(engine.call(script, self, call, may_write));
+            let reply = result.unwrap_or_else(|cause| failure(&cause));
+            let stop = engine.budget.take_stop();
+            is_ours = stop.is_some() || engine.budget.has_missed();
+            Ok(stop.unwrap_or(reply))
+        });
+        match result.unwrap_or_else(|error| error) {
+            Value::Error(text) if is_ours => Err(CommandError::Stopped(text)),
+            reply => Ok(reply),
+        }
     }
 }
 

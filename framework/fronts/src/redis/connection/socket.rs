@@ -11,8 +11,7 @@ use futures::FutureExt as _;
 use peer_ring::security::Stream;
 use tokio::io::{AsyncReadExt, Interest};
 
-use super::{CloseReason, Connection, ConnectionPhase};
-use crate::redis::session::Session;
+use super::{CloseReason, Connection, ConnectionPhase, Session};
 use crate::redis::state::SessionState;
 
 /// The initial and maximum read sizes. The size doubles whenever a read fills the buffer.

@@ -9,7 +9,7 @@ use crate::open_collection::detached::DETACHED;
 
 /// While it holds so many pages, a tree does not keep the leaves that it only reads.
 const HELD_PAGES_MAX: usize = 64;
-/// A command that has freed so many pages [detaches](crate::collection::detached) the branches that it removes.
+/// A command that has freed so many pages [detaches](crate::open_collection::detached) the branches that it removes.
 const FREED_PAGES_MAX: usize = 256;
 
 /// The child of a branch under which a place lies.

@@ -1,10 +1,10 @@
-//! What a [connection](super::connection) needs of the session that interprets its requests.
+//! What a [connection](super) needs of the session that interprets its requests.
 
 use std::pin::Pin;
 
-use super::connection::{CloseReason, Connection};
-use super::state::{SessionPushes, SessionState};
+use super::{CloseReason, Connection};
 use crate::class::Outcome;
+use crate::redis::state::{SessionPushes, SessionState};
 use crate::resp::reply::Writer;
 use crate::resp::request::Request;
 
