@@ -48,7 +48,6 @@ impl Scripts {
     }
 
     #[cfg(not(feature = "lua"))]
-    #[expect(clippy::unused_self, reason = "with the feature, it keeps the script")]
     pub fn add(&self, _: &[u8]) -> Result<String, Value> {
         Err(CommandError::NoLua.into())
     }
