@@ -19,3 +19,4 @@ mod namespaces;
 mod parity;
 mod peer_ring_http;
 mod readme;
+mod redis_command;

@@ -21,59 +21,55 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Instant;
 
-use bytes::{Bytes, BytesMut};
-use peer_ring::security::Rights;
+use bytes::Bytes;
 use peer_ring_core::actor::Wall;
+use peer_ring_fronts::class::{Class, Outcome};
+use peer_ring_fronts::redis::state::SessionState;
+use peer_ring_fronts::redis::tracking::write_changed;
+use peer_ring_fronts::resp::arguments::Arguments;
+use peer_ring_fronts::resp::failure::fail;
+use peer_ring_fronts::resp::other_protocols::is_http;
+use peer_ring_fronts::resp::refusal::Refusal;
+use peer_ring_fronts::resp::spec::Need;
+use peer_ring_fronts::{CommandSpec, KeyPositions, Request, Tracking, TrackingMode, Writer};
+use peer_ring_kv_core::long_action;
+use peer_ring_kv_core::resp::job::{Job, RequestPlan};
+use peer_ring_kv_core::resp::key_order::KeyAccess;
+use peer_ring_kv_core::resp::node::{RequestContext, SessionNode};
+use peer_ring_kv_core::resp::parse::{Obstacle, ParseContext, parse};
+use peer_ring_kv_core::resp::refusal::RequestRefusal;
+use peer_ring_kv_core::resp::reply_format::{StoreResult, write_reply};
+use peer_ring_kv_core::resp::tag::{ReadKind, Tag};
+use peer_ring_kv_core::resp::terms::NamespaceTerms;
+use peer_ring_kv_core::resp::transaction::Transaction;
 
-use collections::Run;
-pub use modules::Replies;
-use pushes::SessionPushes;
-
-use super::Front;
-use super::access::Access;
 use super::attempts::Attempts;
-use super::clients::RegisteredClient;
-use super::job::{Job, RequestPlan};
-use super::key_order::KeyAccess;
+use super::front::StoreFront;
 use super::levels::LevelRequest;
-use super::node::{RequestContext, SessionNode};
-use super::parse::{Obstacle, ParseContext, parse};
-use super::refusal::RequestRefusal;
-use super::reply::{Protocol, Writer};
-use super::reply_format::{StoreResult, fail, say_reply};
-use super::request::Request;
-use super::stranger::is_http;
-use super::tag::{ReadKind, Tag};
-use super::terms::NamespaceTerms;
-use super::tracking::{Tracking, say_changed};
-use super::transaction::Transaction;
 use crate::app::Reply;
-use crate::fronts::metrics::{Class, Outcome, TurnTally};
-use crate::long_key;
-use crate::redis::command::{ALL, CommandSpec, KeyPositions, Name};
-use crate::redis::parse::Arguments;
+use crate::redis::command::{ROWS, find};
+use crate::redis::row::{Handler, PlannedCommand, Row, SessionCommand};
 use crate::rejection::Rejection;
+use collections::Run;
 
 /// A client's session.
 pub(super) struct Session<N> {
-    front: Arc<Front>,
-    client: Arc<RegisteredClient>,
-    access: Access,
+    pub(super) state: SessionState,
+    pub(super) store: Arc<StoreFront>,
     namespace: NamespaceTerms,
-    asking: RequestContext<N>,
-    protocol: Protocol,
+    pub(super) asking: RequestContext<N>,
     transaction: Option<Transaction>,
     causal: crate::client::Session,
-    pushes: SessionPushes,
+    /// The client's mode, if its subscriber tracks its keys.
+    tracked: TrackingMode,
+    /// Whether the last command was `CLIENT CACHING`.
+    is_exception: bool,
     queue: VecDeque<QueuedRequest>,
     run: Option<Run>,
     /// The number of the request at the front of the queue, counted from the connection's start.
     first: u64,
     /// Whether the last request in the queue still has commands to send.
     is_held_back: bool,
-    output: BytesMut,
-    tally: TurnTally,
-    now: Instant,
     wall: Wall,
 }
 
@@ -86,68 +82,47 @@ struct QueuedRequest {
     job: Job,
 }
 
-/// What the caller must do after starting a request.
-pub(super) enum NextAction {
-    /// Continue with the next request.
-    Go,
-    /// Retry this request after some earlier requests have completed.
-    Wait(Request),
-    /// Collect the node's information and pass it to [`Session::say_info`].
+/// What the caller must do after starting a request. The result of attempts goes to [`Session::end_attempts`].
+pub(super) type NextAction = peer_ring_fronts::redis::connection::NextAction<Work, Box<Attempts>>;
+
+/// A request that is awaited before the next one starts.
+pub(super) enum Work {
+    /// Collect the node's information and pass it to [`Session::write_info`].
     Info(Request),
     /// Pass this request to [`Session::serve`].
-    Serve(Name, Box<LevelRequest>),
-    /// Pass this request, and those of the same command that follow it, to [`Session::serve_in_module`].
-    Module(usize, Request),
-    /// Make these attempts, and pass the result to [`Session::end_attempts`].
-    Block(Box<Attempts>),
+    OnLevel(&'static Row, Box<LevelRequest>),
     /// Pass this to [`Session::track`].
     Track(Box<Tracking>),
-    /// Close the connection after all output has been sent.
-    Close,
-    /// Close the connection immediately: the client speaks HTTP.
-    HangUp,
 }
 
 impl<N: SessionNode> Session<N> {
     /// The session of a client that has just connected.
-    pub(super) fn new(front: Arc<Front>, client: Arc<RegisteredClient>, node: N) -> Self {
+    pub(super) fn new(state: SessionState, store: Arc<StoreFront>, node: N) -> Self {
         let wall = node.wall();
         Self {
-            access: Access::new(front.users.clone(), front.namespace.clone(), Arc::clone(&client)),
-            asking: RequestContext::new(node, front.namespace.clone(), front.limits),
-            namespace: front.terms,
-            front,
-            client,
-            protocol: Protocol::default(),
+            asking: RequestContext::new(node, state.front.namespace.clone(), state.front.limits),
+            namespace: store.terms,
+            state,
+            store,
             transaction: None,
             causal: crate::client::Session::default(),
-            pushes: SessionPushes::default(),
+            tracked: TrackingMode::Off,
+            is_exception: false,
             queue: VecDeque::new(),
             run: None,
             first: 0,
             is_held_back: false,
-            output: BytesMut::new(),
-            tally: TurnTally::default(),
-            now: Instant::now(),
             wall,
         }
     }
 
-    /// Whether the client may run commands other than `AUTH`.
-    pub(super) fn is_logged_in(&self) -> bool {
-        self.access.is_logged_in()
-    }
-
     /// Reads the clocks, the client's rights and the namespace's settings once for the whole turn.
     pub(super) fn begin_turn(&mut self) {
-        if self.access.follow_users(self.front.pushes.as_ref().map_or("", |it| it.0)) {
-            self.pushes.are_revoked = self.pushes.subscriber.is_some();
-        }
-        if let Some(terms) = self.asking.node.new_terms(&self.front.namespace) {
+        self.state.begin_turn();
+        if let Some(terms) = self.asking.node.new_terms(&self.state.front.namespace) {
             self.namespace = terms;
         }
         self.asking.has_history = self.namespace.has_history;
-        self.now = Instant::now();
         self.wall = self.asking.node.wall();
     }
 
@@ -156,37 +131,17 @@ impl<N: SessionNode> Session<N> {
         &self.namespace
     }
 
-    /// When this turn began.
-    pub(super) fn now(&self) -> Instant {
-        self.now
-    }
-
-    /// Flushes the turn's metrics.
-    pub(super) fn end_turn(&mut self) {
-        self.tally.hand_over(&self.front.metrics);
-    }
-
     /// The session's node.
     pub(super) fn node(&mut self) -> &mut N {
         &mut self.asking.node
     }
 
-    /// The output buffer.
-    pub(super) fn output(&mut self) -> &mut BytesMut {
-        &mut self.output
-    }
-
     /// Whether there is room for another request.
     pub(super) fn has_room(&self) -> bool {
         !self.is_held_back
-            && !self.pushes.are_waiting
-            && self.queue.len() < self.front.limits.pipeline_max as usize
-            && self.asking.flow.has_room(self.output.len())
-    }
-
-    /// The number of buffered reply bytes.
-    pub(super) fn reply_bytes(&self) -> usize {
-        self.asking.flow.held_bytes() + self.output.len()
+            && !self.state.pushes.are_waiting
+            && self.queue.len() < self.state.front.limits.pipeline_max as usize
+            && self.asking.flow.has_room(self.state.output.len())
     }
 
     /// The bytes that are kept for the next `EXEC`.
@@ -201,26 +156,22 @@ impl<N: SessionNode> Session<N> {
 
     /// Whether the unread replies exceed the client's limit.
     pub(super) fn is_overfull(&self) -> bool {
-        self.asking.flow.is_overfull(self.output.len())
+        self.asking.flow.is_overfull(self.state.output.len())
     }
 
     /// Begins a request.
     pub(super) fn start(&mut self, request: Request) -> NextAction {
-        if self.pushes.is_exception {
-            self.start_exception(request)
-        } else {
-            self.dispatch(request)
-        }
+        if self.is_exception { self.start_exception(request) } else { self.dispatch(request) }
     }
 
     fn dispatch(&mut self, request: Request) -> NextAction {
-        let name = Name::find(request.name());
-        let is_of_collections = name.is_some_and(|name| name.row().group.is_of_collections());
-        if !is_of_collections {
+        let row = find(request.name());
+        let travels_as_words = row.is_some_and(Row::travels_as_words);
+        if !travels_as_words {
             self.send_run();
         }
-        let Some(name) = name else {
-            if let Some(at) = self.module_of(&request) {
+        let Some(row) = row else {
+            if let Some(at) = self.state.front.find_in_modules(request.name()) {
                 return self.start_in_module(at, request);
             }
             if is_http(request.name()) {
@@ -229,82 +180,84 @@ impl<N: SessionNode> Session<N> {
             self.refuse_unknown(&request);
             return NextAction::Go;
         };
-        self.client.asks(name, self.now);
-        if !name.takes(request.count()) {
-            if name == Name::Exec {
+        self.state.client.asks(row.index, self.state.now);
+        if !row.spec.takes(request.count()) {
+            if matches!(row.handler, Handler::Session(SessionCommand::Exec)) {
                 // The client assumes that its transaction has ended.
                 self.transaction = None;
                 self.asking.watches.take();
-                self.refuse(name as usize, &RequestRefusal::ExecArity);
+                self.refuse(row.index, &RequestRefusal::ExecArity);
             } else {
-                self.refuse(
-                    name as usize,
-                    &RequestRefusal::WrongArity { command: name.row().name },
-                );
+                self.refuse(row.index, &Refusal::WrongArity { command: row.spec.name }.into());
             }
             return NextAction::Go;
         }
-        if self.only_listens() && self.answer_listener(name, &request) {
+        if self.state.only_listens() && self.answer_listener(row, &request) {
             return NextAction::Go;
         }
-        if self.transaction.is_some() && !Transaction::is_control(name) {
-            self.queue_for_exec(name, request);
+        if self.transaction.is_some() && !row.is_never_queued {
+            self.queue_for_exec(row, request);
             return NextAction::Go;
         }
-        if is_of_collections && !self.is_on_level(name) {
-            return self.start_on_collection(name, request);
+        if travels_as_words && !self.is_on_level(row) {
+            return self.start_on_collection(row, request);
         }
-        if !self.queue.is_empty() && self.must_wait(name, &request) {
+        if !self.queue.is_empty() && self.must_wait(row, &request) {
             return NextAction::Wait(request);
         }
-        let needed = match self.access.check(name, &request) {
-            Ok(needed) => needed,
-            Err(refusal) => {
-                self.refuse(name as usize, &refusal);
-                return NextAction::Go;
-            }
-        };
-        if self.namespace.is_closed && name.row().class != Class::Local {
-            self.refuse(name as usize, &RequestRefusal::Rejected(Rejection::NoNamespace));
+        let need = row.need(&request);
+        if let Err(refusal) = self.state.access.check(&row.spec, need) {
+            self.refuse(row.index, &refusal.into());
             return NextAction::Go;
         }
-        if self.is_on_level(name) {
-            return self.start_on_level(name, request);
-        }
-        if name == Name::Watch && !self.may_watch(&request) {
+        if self.namespace.is_closed && row.spec.class != Class::Local {
+            self.refuse(row.index, &RequestRefusal::Rejected(Rejection::NoNamespace));
             return NextAction::Go;
         }
-        self.track_keys(name, &request);
-        self.note_caching(name, &request);
-        let parsed = parse(name, &request, &self.terms());
-        if needed == Rights::OPERATE && parsed.is_ok() {
-            self.access.log_order(name, &request);
+        if self.is_on_level(row) {
+            return self.start_on_level(row, request);
+        }
+        if matches!(row.handler, Handler::Plan(PlannedCommand::Watch))
+            && !self.may_watch(row, &request)
+        {
+            return NextAction::Go;
+        }
+        self.track_keys(row, &request);
+        let parsed = parse(row, &request, &self.terms());
+        if need == Need::Operate && parsed.is_ok() {
+            self.state.access.log_operation(&row.spec, &request);
         }
         match parsed {
-            Ok(Some(plan)) => self.begin(name, request.frame_bytes(), plan),
-            Ok(None) => return self.start_local(name, request),
-            Err(obstacle) => self.say_obstacle(name, obstacle),
+            Ok(Some(plan)) => self.begin(row, request.frame_bytes(), plan),
+            Ok(None) => return self.start_local(row, request),
+            Err(obstacle) => self.write_obstacle(row, obstacle),
         }
         NextAction::Go
     }
 
+    /// Checks that the client may run a request.
+    #[inline]
+    fn check_access(&self, row: &'static Row, request: &Request) -> Result<(), RequestRefusal> {
+        Ok(self.state.access.check(&row.spec, row.need(request))?)
+    }
+
     fn terms(&self) -> ParseContext<'_> {
         ParseContext {
-            limits: &self.front.limits,
-            scripts: &self.front.scripts,
-            allows_flush: self.front.allows_flush,
+            limits: &self.state.front.limits,
+            scripts: &self.store.scripts,
+            allows_flush: self.store.allows_flush,
             namespace: &self.namespace,
             wall: self.wall,
             node: &self.asking.node,
         }
     }
 
-    fn say_obstacle(&mut self, name: Name, obstacle: Obstacle) {
+    fn write_obstacle(&mut self, row: &'static Row, obstacle: Obstacle) {
         match obstacle {
-            Obstacle::Refused(refusal) => self.refuse(name as usize, &refusal),
+            Obstacle::Refused(refusal) => self.refuse(row.index, &refusal),
             Obstacle::Failed(failure) => {
                 self.transaction.iter_mut().for_each(Transaction::abort);
-                self.say_now(name as usize, |writer| fail(&failure, writer));
+                self.write_now(row.index, |writer| fail(&failure, writer));
             }
         }
     }
@@ -314,14 +267,14 @@ impl<N: SessionNode> Session<N> {
         self.asking.answered(tag, &answer);
         let at = usize::try_from(tag.requests_after(self.first)).unwrap_or(usize::MAX);
         let answer = match tag.reads() {
-            ReadKind::LongKey => answer.and_then(long_key::opened),
+            ReadKind::LongKey => answer.and_then(long_action::opened),
             ReadKind::NoValue | ReadKind::Key | ReadKind::Keys => match answer {
                 Ok(Reply::Publishing(publishing)) => Ok(self.publish(at, *publishing)),
                 answer => answer,
             },
         };
         if let Ok(Reply::Value(found)) = &answer {
-            self.tally.read(found.is_some());
+            self.state.tally.read(found.is_some());
         }
         let is_last = at + 1 == self.queue.len();
         let place = self.queue.get_mut(at).expect("a request waits for all its answers");
@@ -333,38 +286,38 @@ impl<N: SessionNode> Session<N> {
             answer => answer,
         };
         if at == 0
-            && let Job::Single(says, None) = place.job
+            && let Job::Single(format, None) = place.job
         {
-            let start = self.output.len();
-            let writer = &mut Writer::new(&mut self.output, self.protocol);
-            let outcome = says.say(&answer, self.wall, writer);
+            let start = self.state.output.len();
+            let writer = &mut Writer::new(&mut self.state.output, self.state.protocol);
+            let outcome = format.write(&answer, self.wall, writer);
             if outcome != Outcome::Done {
-                self.front.errors.count(&self.output[start..]);
+                self.state.front.errors.count(&self.state.output[start..]);
             }
             self.leave_queue(Some(outcome));
-            return self.say_known();
+            return self.write_known();
         }
         let sequence = self.first.wrapping_add(at as u64);
-        let mut requests = self.asking.for_request(sequence, self.output.len());
+        let mut requests = self.asking.for_request(sequence, self.state.output.len());
         let is_known = place.job.answer(tag.part(), answer, &mut requests);
         if is_last && let Job::Many(many) = &place.job {
             self.is_held_back = many.holds_back();
         }
         if is_known && at == 0 {
-            self.say_known();
+            self.write_known();
         }
     }
 
-    fn begin(&mut self, name: Name, request_bytes: usize, plan: RequestPlan) {
+    fn begin(&mut self, row: &'static Row, request_bytes: usize, plan: RequestPlan) {
         let sequence = self.first.wrapping_add(self.queue.len() as u64);
-        let mut requests = self.asking.for_request(sequence, self.output.len());
+        let mut requests = self.asking.for_request(sequence, self.state.output.len());
         let job = match plan {
             RequestPlan::Known(reply) => {
-                return self.say_now(name as usize, |writer| say_reply(&reply, writer));
+                return self.write_now(row.index, |writer| write_reply(&reply, writer));
             }
-            RequestPlan::Single(says, action) => {
+            RequestPlan::Single(format, action) => {
                 requests.ask(0, action);
-                Job::Single(says, None)
+                Job::Single(format, None)
             }
             RequestPlan::Many(mut many) => {
                 many.ask(&mut requests);
@@ -374,36 +327,24 @@ impl<N: SessionNode> Session<N> {
         };
         self.asking.flow.begin(request_bytes);
         let is_done = job.is_done();
-        let since = self.now;
-        self.queue.push_back(QueuedRequest { command: name as usize, since, request_bytes, job });
+        let since = self.state.now;
+        self.queue.push_back(QueuedRequest { command: row.index, since, request_bytes, job });
         if is_done {
-            self.say_known();
+            self.write_known();
         }
     }
 
     /// Whether some of the requests in the queue must be answered before this one begins.
     #[inline]
-    fn must_wait(&self, name: Name, request: &Request) -> bool {
-        let (order, CommandSpec { class, keys, .. }) = (&self.asking.order, *name.row());
+    fn must_wait(&self, row: &'static Row, request: &Request) -> bool {
+        let (order, CommandSpec { class, keys, .. }) = (&self.asking.order, row.spec);
         // A script counts as a write while it runs, even if it only reads.
         let writes = class == Class::Write || keys == KeyPositions::Counted;
         let access = if writes { KeyAccess::Write } else { KeyAccess::Read };
         match (class, keys) {
             // A command that changes the session or every key waits for all earlier requests.
             (Class::Write, KeyPositions::None) => true,
-            (Class::Local, _) => {
-                matches!(
-                    name,
-                    Name::Hello
-                        | Name::Reset
-                        | Name::Quit
-                        | Name::Info
-                        | Name::Select
-                        | Name::Exec
-                        | Name::Discard
-                        | Name::Unwatch
-                )
-            }
+            (Class::Local, _) => row.is_barrier,
             (Class::Read, KeyPositions::None) | (Class::Sweep, _) => order.has_writes(),
             (Class::Read | Class::Write, _) => {
                 keys.of(request).any(|at| order.must_wait(request.word(at), access))
@@ -412,16 +353,16 @@ impl<N: SessionNode> Session<N> {
     }
 
     /// Writes the ready replies at the front of the queue.
-    fn say_known(&mut self) {
+    fn write_known(&mut self) {
         while let Some(place) = self.queue.front_mut()
             && place.job.is_done()
         {
             self.asking.flow.release(place.job.held_bytes());
             let job = std::mem::replace(&mut place.job, Job::Answered(Bytes::new()));
-            let start = self.output.len();
-            let outcome = job.say(self.wall, self.protocol, &mut self.output);
+            let start = self.state.output.len();
+            let outcome = job.write(self.wall, self.state.protocol, &mut self.state.output);
             if outcome.is_some_and(|outcome| outcome != Outcome::Done) {
-                self.front.errors.count(&self.output[start..]);
+                self.state.front.errors.count(&self.state.output[start..]);
             }
             self.leave_queue(outcome);
         }
@@ -435,17 +376,17 @@ impl<N: SessionNode> Session<N> {
         };
         self.first = self.first.wrapping_add(1);
         if self.keeps_untracked() && is_read(command) {
-            say_changed(&mut Writer::new(&mut self.output, self.protocol));
+            write_changed(&mut Writer::new(&mut self.state.output, self.state.protocol));
         }
         self.asking.flow.end(request_bytes);
         if let Some(outcome) = outcome {
-            let time = self.now.saturating_duration_since(since);
-            self.tally.add(&self.front.metrics, command, outcome, time);
+            let time = self.state.now.saturating_duration_since(since);
+            self.state.tally.add(&self.state.front.metrics, command, outcome, time);
         }
     }
 }
 
 /// Whether the command with this metrics index is a read.
 fn is_read(command: usize) -> bool {
-    ALL.get(command).is_some_and(|name| name.row().class == Class::Read)
+    ROWS.get(command).is_some_and(|row| row.spec.class == Class::Read)
 }

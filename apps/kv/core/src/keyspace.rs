@@ -1,0 +1,267 @@
+//! The keys of one namespace, as a change sees them: whole keys and values, within the limits.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use peer_ring_core::actor::Wall;
+use peer_ring_core::app::Records;
+use peer_ring_core::record::Freshness;
+pub use peer_ring_fronts::Sizes;
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::head::MARK;
+use crate::history::{Event, Log, TimerPass};
+use crate::long_key;
+use crate::namespace::Namespace;
+use crate::record::{Expiry, Found, RecordKey, record_key};
+use crate::unmet::{TooLarge, Unmet, WRITTEN_KEYS_MAX};
+
+/// A namespace's keys in one partition, lent to one change.
+#[doc(hidden)]
+pub struct Keyspace<'a, 'r> {
+    pub records: &'a mut Records<'r>,
+    pub namespace: &'a Namespace,
+    pub sizes: Sizes,
+    log: Log,
+    /// The size of each record written, by the hash of its key.
+    written: BTreeMap<u64, usize>,
+    written_bytes: usize,
+    /// See [`Keyspace::count_one`].
+    counted: u32,
+    /// The bytes that were read and written so far. Scripts are charged for them.
+    pub work_bytes: u64,
+}
+
+impl<'a, 'r> Keyspace<'a, 'r> {
+    pub(crate) fn new(
+        records: &'a mut Records<'r>,
+        namespace: &'a Namespace,
+        sizes: Sizes,
+        log: Log,
+    ) -> Self {
+        Self {
+            records,
+            namespace,
+            sizes,
+            log,
+            written: BTreeMap::new(),
+            written_bytes: 0,
+            counted: 0,
+            work_bytes: 0,
+        }
+    }
+
+    pub fn get(&mut self, key: &[u8]) -> Option<Found> {
+        let wall = self.records.wall();
+        let record = self.records.record(self.record_key(key))?;
+        let value = record.live(wall)?.get(long_key::extra_bytes(key.len())..)?;
+        let expires = record.freshness.expiry().map(|at| Expiry(at.0));
+        self.work_bytes += (key.len() + value.len()) as u64;
+        Some(Found {
+            value: Bytes::copy_from_slice(value),
+            version: record.freshness.version,
+            expires,
+        })
+    }
+
+    /// The freshness of the record of `key`, be it a tombstone, and whether it has a live value.
+    pub fn freshness(&mut self, key: &[u8]) -> Option<(Freshness, bool)> {
+        let wall = self.records.wall();
+        let record = self.records.record(self.record_key(key))?;
+        Some((record.freshness, record.live(wall).is_some()))
+    }
+
+    /// Has the values of `keys` that are on disk only loaded together.
+    pub fn prefetch(&mut self, keys: &[Bytes]) {
+        if keys.len() > 1 && self.records.has_evicted_values() {
+            let keys: Vec<_> = keys.iter().map(|key| self.record_key(key)).collect();
+            (0..keys.len()).for_each(|at| self.records.prefetch(&keys[at], &keys[at + 1..]));
+        }
+    }
+
+    pub fn put(
+        &mut self,
+        event: Event,
+        key: &[u8],
+        value: Bytes,
+        expires: Option<Expiry>,
+    ) -> Result<(), Unmet> {
+        if value.starts_with(&MARK) {
+            return Err(Unmet::Reserved);
+        }
+        self.check_value(value.len())?;
+        self.admit(key, value.len())?;
+        let (value, expires) = (long_key::stored_value(key, value), expires.map(|at| Wall(at.0)));
+        self.write(key, event, |records, key| records.put_until(key, value, expires));
+        Ok(())
+    }
+
+    /// Changes the expiry of `found`, the current value of `key`.
+    pub fn expire(&mut self, key: &[u8], found: Found, at: Option<Expiry>) -> Result<(), Unmet> {
+        if at.is_some_and(|at| self.records.has_reached(Wall(at.0))) {
+            return self.delete(Event::Del, key);
+        }
+        self.admit(key, found.value.len())?;
+        let (value, at) = (long_key::stored_value(key, found.value), at.map(|at| Wall(at.0)));
+        let event = at.map_or(Event::Persist, |_| Event::Expire);
+        self.write(key, event, |records, key| records.touch(key, found.version, value, at));
+        Ok(())
+    }
+
+    pub fn delete(&mut self, event: Event, key: &[u8]) -> Result<(), Unmet> {
+        self.admit(key, 0)?;
+        self.write(key, event, |records, key| _ = records.delete(key));
+        Ok(())
+    }
+
+    /// See [`TimerPass::step`].
+    pub fn set_timers(&mut self, pass: TimerPass) -> Option<TimerPass> {
+        pass.step(self.records, self.namespace, &self.log)
+    }
+
+    /// Counts the heads and pages of collections as written, unless they exceed a limit.
+    pub fn admit_all<'k>(
+        &mut self,
+        all: impl Iterator<Item = (&'k [u8], usize)> + Clone,
+    ) -> Result<(), TooLarge> {
+        let (mut count, mut bytes) = (self.written.len(), self.written_bytes);
+        for (key, value_bytes) in all.clone() {
+            let before = self.written.get(&xxh3_64(key));
+            count += usize::from(before.is_none());
+            bytes =
+                (bytes + self.size(key, value_bytes)).saturating_sub(before.copied().unwrap_or(0));
+        }
+        self.check_change(count, bytes)?;
+        for (key, value_bytes) in all {
+            let size = self.size(key, value_bytes);
+            self.written.insert(xxh3_64(key), size);
+        }
+        self.written_bytes = bytes;
+        Ok(())
+    }
+
+    /// Writes the head of a collection that was [admitted](Keyspace::admit_all), or deletes it.
+    pub fn write_head(
+        &mut self,
+        event: Event,
+        key: &[u8],
+        head: Option<Bytes>,
+        expires: Option<Expiry>,
+    ) {
+        let expires = expires.map(|at| Wall(at.0));
+        let put = |head| {
+            move |records: &mut Records<'_>, key: &[u8]| records.put_until(key, head, expires)
+        };
+        match head {
+            Some(head) => self.write(key, event, put(long_key::stored_value(key, head))),
+            None => {
+                // Redis tells of the command that has emptied a collection, and then of the delete.
+                if self.log.is_on() && event != Event::Del {
+                    self.write(key, event, put(Bytes::new()));
+                }
+                self.write(key, Event::Del, |records, key| _ = records.delete(key));
+            }
+        }
+    }
+
+    /// The keys that begin with `literal` and match `pattern`, in order.
+    #[cfg(feature = "lua")]
+    pub fn matching(&mut self, literal: &[u8], pattern: &[u8]) -> Result<Vec<Bytes>, TooLarge> {
+        use std::ops::{Bound, ControlFlow};
+        /// What a look at a key costs besides its bytes.
+        const VISIT_BYTES: usize = 512;
+        let literal = &literal[..literal.len().min(long_key::PLAIN_BYTES_MAX)];
+        let start = record_key(self.namespace, literal);
+        let (mut found, mut work_bytes) = (std::collections::BTreeSet::new(), 0);
+        let mut visit = |whole: &[u8]| {
+            let key = &whole[start.len() - literal.len()..];
+            work_bytes += VISIT_BYTES + key.len();
+            if long_key::stands_for_longer(key) || crate::glob::matches(pattern, key) {
+                found.insert(Bytes::copy_from_slice(key));
+            }
+            found.len() <= WRITTEN_KEYS_MAX
+        };
+        self.records.scan_keys(Bound::Included(&start), |whole| {
+            match whole.starts_with(&start) && visit(whole) {
+                true => ControlFlow::Continue(()),
+                false => ControlFlow::Break(()),
+            }
+        });
+        self.records
+            .written_keys()
+            .filter(|it| it.starts_with(&start))
+            .for_each(|it| _ = visit(it));
+        self.work_bytes += work_bytes as u64;
+        self.check_change(found.len(), found.iter().map(Bytes::len).sum())?;
+        let whole = |key: Bytes| {
+            let stored = record_key(self.namespace, &key);
+            if !long_key::stands_for_longer(&key) {
+                let (wall, held) = (self.records.wall(), self.records.freshness(stored));
+                return held
+                    .is_some_and(|(it, is_set)| is_set && !it.is_expired(wall))
+                    .then_some(key);
+            }
+            let value = Bytes::copy_from_slice(self.records.get(stored)?);
+            long_key::name(&key, value).filter(|key| crate::glob::matches(pattern, key))
+        };
+        Ok(found.into_iter().filter_map(whole).collect())
+    }
+
+    /// Whether the namespace has a history.
+    pub fn is_logged(&self) -> bool {
+        self.log.is_on()
+    }
+
+    /// A number that this change has not had before.
+    pub fn count_one(&mut self) -> u32 {
+        self.counted += 1;
+        self.counted
+    }
+
+    /// Checks the size of a value before it is built.
+    pub fn check_value(&self, bytes: usize) -> Result<(), TooLarge> {
+        let max = self.sizes.value_bytes_max;
+        if bytes > max as usize { Err(TooLarge::Value(max)) } else { Ok(()) }
+    }
+
+    /// Checks that keys and values of these sizes can all be written, before the first one is.
+    pub fn check_all(&self, sizes: impl ExactSizeIterator<Item = usize>) -> Result<(), TooLarge> {
+        let count = self.written.len() + sizes.len();
+        self.check_change(count, self.written_bytes + sizes.sum::<usize>())
+    }
+
+    fn check_change(&self, keys: usize, bytes: usize) -> Result<(), TooLarge> {
+        let bytes_max = u64::from(self.sizes.key_bytes_max) + u64::from(self.sizes.value_bytes_max);
+        let fits = keys <= WRITTEN_KEYS_MAX && bytes as u64 <= bytes_max;
+        if fits { Ok(()) } else { Err(TooLarge::Change(bytes_max)) }
+    }
+
+    fn admit(&mut self, key: &[u8], value_bytes: usize) -> Result<(), TooLarge> {
+        let key_bytes_max = self.sizes.key_bytes_max;
+        if key.len() > key_bytes_max as usize {
+            return Err(TooLarge::Key(key_bytes_max));
+        }
+        let (hash, bytes) = (xxh3_64(key), self.size(key, value_bytes));
+        let before = self.written.get(&hash).copied();
+        let total = self.written_bytes - before.unwrap_or(0) + bytes;
+        self.check_change(self.written.len() + usize::from(before.is_none()), total)?;
+        self.written.insert(hash, bytes);
+        self.work_bytes += bytes as u64;
+        self.written_bytes = total;
+        Ok(())
+    }
+
+    fn size(&self, key: &[u8], value_bytes: usize) -> usize {
+        // An update and two timers repeat the key.
+        let copies = if self.log.is_on() { 3 } else { 0 };
+        key.len().min(long_key::KEPT_BYTES_MAX) * copies + key.len() + value_bytes
+    }
+
+    fn write(&mut self, key: &[u8], event: Event, write: impl FnOnce(&mut Records<'_>, &[u8])) {
+        self.log.write(self.records, (self.namespace, &long_key::stored_key(key)), event, write);
+    }
+
+    fn record_key(&self, key: &[u8]) -> RecordKey {
+        record_key(self.namespace, &long_key::stored_key(key))
+    }
+}

@@ -1,0 +1,377 @@
+//! Lua scripts, as `EVAL` runs them.
+//!
+//! A script is part of one change. It runs at the proposer, and the owners agree on its writes, so its
+//! result is the same everywhere. It may be run again before that; only one run counts.
+//!
+//! Each thread has one Lua state. `script/sandbox.lua` decides what a script can see of it, and no
+//! script leaves anything in it. A script holds up the thread, so its work and memory are limited (`budget.rs`).
+//!
+//! A script that meets a limit is **stopped**: it cannot catch the error, and it writes and publishes nothing.
+
+mod budget;
+mod json;
+mod msgpack;
+mod values;
+
+use std::cell::Cell;
+use std::rc::Rc;
+
+use bytes::Bytes;
+use mlua::{
+    FromLuaMulti, Function, HookTriggers, IntoLuaMulti, Lua, LuaOptions, MultiValue, StdLib, Table,
+    VmState,
+};
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::long_key;
+use crate::redis::command::find;
+use crate::redis::parse::{Input, Source};
+use crate::redis::row::{Handler, PlannedCommand};
+use crate::redis::run::Runner;
+use crate::redis::{Call, CommandError, Value, position};
+use budget::{Budget, COPIED_BYTES_A_STEP, PARSED_BYTES_A_STEP, STEPS_MAX};
+
+/// The limits of one run.
+const MEMORY_BYTES_MAX: usize = 128 << 20;
+const PUBLISHED_MAX: usize = 1_000;
+const PUBLISHED_BYTES_MAX: usize = 1 << 20;
+/// The size limit of a script's text.
+const SOURCE_BYTES_MAX: usize = 1 << 20;
+/// How many steps pass between two looks at the limits.
+const STEPS_A_LOOK: u32 = 200;
+/// A state that has grown beyond this is dropped after its run.
+const KEPT_BYTES_MAX: usize = 8 << 20;
+
+thread_local! {
+    static ENGINE: Cell<Option<Engine>> = const { Cell::new(None) };
+}
+
+/// A Lua state, and the entries of its sandbox.
+struct Engine {
+    lua: Lua,
+    compile: Function,
+    run: Function,
+    budget: Rc<Budget>,
+}
+
+/// The name by which `EVALSHA` calls a script.
+pub(crate) fn digest(source: &[u8]) -> String {
+    sha1_smol::Sha1::from(source).digest().to_string()
+}
+
+/// Checks that `source` is a script. The error is the reply that says why not.
+pub(crate) fn check(source: &[u8]) -> Result<(), Value> {
+    may_write(source)?;
+    with_engine(|engine| engine.compile(source).map(drop))
+}
+
+/// Whether a script may write, by the flags in a first line such as `#!lua flags=no-writes`.
+fn may_write(source: &[u8]) -> Result<bool, Value> {
+    let Some(rest) = source.strip_prefix(b"#!") else {
+        return Ok(true);
+    };
+    let line = String::from_utf8_lossy(rest.split(|byte| *byte == b'\n').next().unwrap_or(rest));
+    let (mut words, mut may_write) = (line.split_whitespace(), true);
+    let engine = words.next().unwrap_or_default();
+    if engine != "lua" {
+        return Err(error(format_args!("ERR Unexpected engine in script shebang: #!{engine}")));
+    }
+    for word in words {
+        let unknown = || error(format_args!("ERR Unknown lua shebang option: {word}"));
+        for flag in word.strip_prefix("flags=").ok_or_else(unknown)?.split_terminator(',') {
+            match flag {
+                "no-writes" => may_write = false,
+                "allow-oom" | "allow-stale" | "no-cluster" | "allow-cross-slot-keys" => {}
+                _ => {
+                    return Err(error(format_args!(
+                        "ERR Unexpected flag in script shebang: {flag}"
+                    )));
+                }
+            }
+        }
+    }
+    Ok(may_write)
+}
+
+impl Runner<'_, '_, '_> {
+    /// Runs a script. As in Redis, what it has written before an error of its own stays.
+    ///
+    /// # Errors
+    /// It was stopped, or has failed after it missed something that Redis has.
+    pub(super) fn eval(&mut self, call: &Call) -> Result<Value, CommandError> {
+        let mut is_ours = false;
+        let result = with_engine(|engine| {
+            let script = engine.compile(&call.source)?;
+            let may_write = call.may_write && may_write(&call.source)?;
+            let result = engine.budget.guard(engine.call(script, self, call, may_write));
+            let reply = result.unwrap_or_else(|cause| failure(&cause));
+            let stop = engine.budget.take_stop();
+            is_ours = stop.is_some() || engine.budget.has_missed();
+            Ok(stop.unwrap_or(reply))
+        });
+        match result.unwrap_or_else(|error| error) {
+            Value::Error(text) if is_ours => Err(CommandError::Stopped(text)),
+            reply => Ok(reply),
+        }
+    }
+}
+
+fn with_engine<T>(work: impl FnOnce(&Engine) -> Result<T, Value>) -> Result<T, Value> {
+    let engine = ENGINE.take().map_or_else(Engine::new, Ok).map_err(|cause| failure(&cause))?;
+    engine.budget.renew();
+    let result = work(&engine);
+    ENGINE.set(Some(engine).filter(|engine| engine.lua.used_memory() <= KEPT_BYTES_MAX));
+    result
+}
+
+impl Engine {
+    fn new() -> mlua::Result<Self> {
+        // A panic must not end in a script's `pcall`: the command that it has interrupted is half done.
+        let options = LuaOptions::new().catch_rust_panics(false);
+        let lua = Lua::new_with(StdLib::STRING | StdLib::TABLE | StdLib::MATH, options)?;
+        lua.set_memory_limit(MEMORY_BYTES_MAX)?;
+        let (budget, host) = (Rc::new(Budget::new()), lua.create_table()?);
+        let own = Rc::clone(&budget);
+        host.set("spend", lua.create_function(move |_, steps: f64| own.spend(steps as u64))?)?;
+        let own = Rc::clone(&budget);
+        let stop =
+            move |_: &Lua, why: mlua::String| own.guard::<()>(Err(limit(why.to_string_lossy())));
+        host.set("stop", lua.create_function(stop)?)?;
+        let own = Rc::clone(&budget);
+        let miss = move |_: &Lua, ()| {
+            own.note_missed();
+            Ok(())
+        };
+        host.set("miss", lua.create_function(miss)?)?;
+        host.set("too_much_memory", too_much_memory())?;
+        host.set(
+            "sha1hex",
+            charged(&lua, &budget, |_, text: mlua::String| Ok(digest(&text.as_bytes())))?,
+        )?;
+        host.set("scramble", lua.create_function(|_, seed: f64| Ok(scramble(seed.to_bits())))?)?;
+        host.set("steps_max", STEPS_MAX)?;
+        host.set("encode", charged(&lua, &budget, json::encode)?)?;
+        host.set("decode", charged(&lua, &budget, json::decode)?)?;
+        host.set("pack", charged(&lua, &budget, msgpack::pack)?)?;
+        host.set("unpack", charged(&lua, &budget, msgpack::unpack)?)?;
+        host.set("null", mlua::Value::NULL)?;
+        let sandbox = lua.load(include_str!("script/sandbox.lua")).set_name("=sandbox");
+        let (compile, run) = sandbox.call(host)?;
+        let of_hook = Rc::clone(&budget);
+        lua.set_hook(HookTriggers::new().every_nth_instruction(STEPS_A_LOOK), move |_, _| {
+            of_hook.spend(STEPS_A_LOOK.into()).map(|()| VmState::Continue)
+        })?;
+        Ok(Self { lua, compile, run, budget })
+    }
+
+    fn compile(&self, source: &[u8]) -> Result<Function, Value> {
+        if source.len() > SOURCE_BYTES_MAX {
+            return Err(error(format_args!(
+                "TOOLARGE a script has at most {SOURCE_BYTES_MAX} bytes"
+            )));
+        }
+        let compile = |text| self.compile.call::<(Option<Function>, Option<mlua::String>)>(text);
+        match self.lua.create_string(source).and_then(compile).map_err(|cause| failure(&cause))? {
+            (Some(script), _) => Ok(script),
+            (None, why) => {
+                let why = why.map(|why| why.to_string_lossy()).unwrap_or_default();
+                Err(error(format_args!("ERR Error compiling script (new function): {why}")))
+            }
+        }
+    }
+
+    fn call(
+        &self,
+        script: Function,
+        runner: &mut Runner<'_, '_, '_>,
+        call: &Call,
+        may_write: bool,
+    ) -> mlua::Result<Value> {
+        let list = |words: &[Bytes]| -> mlua::Result<Table> {
+            // One at a time: Lua has room for only some thousand values that Rust refers to.
+            let list = self.lua.create_table_with_capacity(words.len(), 0)?;
+            words.iter().try_for_each(|it| list.raw_push(self.lua.create_string(it)?))?;
+            Ok(list)
+        };
+        let room = runner.keys.sizes.value_bytes_max as usize;
+        let stamp = runner.keys.records.version().map_or(0, |version| version.stamp.0);
+        let seed = scramble(stamp ^ runner.position);
+        let (is_done, result): (bool, mlua::Value) = self.lua.scope(|scope| {
+            let command = scope.create_function_mut(|lua, words: MultiValue| {
+                self.budget.spend(STEPS_A_LOOK.into())?;
+                let before = runner.keys.work_bytes;
+                let reply =
+                    values::words(words).and_then(|words| command(runner, &words, may_write));
+                let reply = match reply {
+                    Ok(reply) | Err(Failed::Own(reply)) => reply,
+                    Err(Failed::Missed(reply)) => {
+                        self.budget.note_missed();
+                        reply
+                    }
+                    Err(Failed::Limit(reply)) => return Err(self.budget.stop(reply)),
+                };
+                let bytes = runner.keys.work_bytes - before + reply.bytes() as u64;
+                self.budget.spend(bytes / COPIED_BYTES_A_STEP)?;
+                self.budget.guard(values::to_lua(lua, reply))
+            })?;
+            self.run.call((script, list(&call.keys)?, list(&call.arguments)?, command, seed))
+        })?;
+        match (is_done, result) {
+            (true, result) => values::from_lua(&result, room),
+            (false, mlua::Value::Error(cause)) => Err(*cause),
+            (false, mlua::Value::String(text)) if text == "not enough memory" => {
+                Err(mlua::Error::MemoryError(String::new()))
+            }
+            (false, thrown) => Ok(match values::from_lua(&thrown, room)? {
+                Value::Error(text) => Value::Error(text),
+                Value::Bulk(text) => {
+                    let (text, name) = (String::from_utf8_lossy(&text), digest(&call.source));
+                    error(format_args!("ERR {text} script: {name}"))
+                }
+                _ => error("ERR the script has failed without a message"),
+            }),
+        }
+    }
+}
+
+/// Makes a function for scripts, which are charged for the strings that it takes and gives.
+fn charged<A: FromLuaMulti, R: IntoLuaMulti>(
+    lua: &Lua,
+    budget: &Rc<Budget>,
+    function: impl Fn(&Lua, A) -> mlua::Result<R> + 'static,
+) -> mlua::Result<Function> {
+    let budget = Rc::clone(budget);
+    lua.create_function(move |lua, arguments: MultiValue| {
+        let charge = |values: &MultiValue| {
+            let strings = values.iter().filter_map(mlua::Value::as_string);
+            budget.spend(
+                strings.map(|it| it.as_bytes().len() as u64).sum::<u64>() / PARSED_BYTES_A_STEP,
+            )
+        };
+        charge(&arguments)?;
+        let results = function(lua, A::from_lua_multi(arguments, lua)?);
+        let results = budget.guard(results.and_then(|it| it.into_lua_multi(lua)))?;
+        charge(&results).map(|()| results)
+    })
+}
+
+/// Why a script's command has not run. Each has the error reply.
+enum Failed {
+    /// Redis would refuse it too.
+    Own(Value),
+    /// Redis may have the command. The script may try another.
+    Missed(Value),
+    /// It stops the script.
+    Limit(Value),
+}
+
+impl From<CommandError> for Failed {
+    fn from(error: CommandError) -> Self {
+        if error.is_a_limit() { Self::Limit(error.into()) } else { Self::Own(error.into()) }
+    }
+}
+
+/// Runs what a script has passed to `redis.call`.
+fn command(
+    runner: &mut Runner<'_, '_, '_>,
+    words: &[Bytes],
+    may_write: bool,
+) -> Result<Value, Failed> {
+    runner.keys.work_bytes += words.iter().map(|it| it.len() as u64).sum::<u64>();
+    if [&b"PUBLISH"[..], b"SPUBLISH"].iter().any(|name| words[0].eq_ignore_ascii_case(name)) {
+        return publish(runner, words, may_write);
+    }
+    let row = find(&words[0])
+        .ok_or_else(|| Failed::Missed(error("ERR Unknown Redis command called from script")))?;
+    if !row.spec.takes(words.len()) {
+        return Err(Failed::Own(error(
+            "ERR Wrong number of args calling Redis command from script",
+        )));
+    }
+    if matches!(row.handler, Handler::Plan(PlannedCommand::Keys)) {
+        return keys(runner, &words[1]);
+    }
+    let op = Input { row, source: Source::Script(words), wall: runner.keys.records.wall() }.op()?;
+    let op = op.ok_or_else(|| {
+        Failed::Missed(error("ERR This Redis command is not allowed from script"))
+    })?;
+    if op.writes() && !may_write {
+        return Err(Failed::Own(error(
+            "ERR Write commands are not allowed from read-only scripts.",
+        )));
+    }
+    if position(op.keys())?.is_some_and(|position| position != runner.position) {
+        return Err(CommandError::ForeignKey.into());
+    }
+    Ok(runner.run(op, 2 * runner.keys.sizes.value_bytes_max as usize)?)
+}
+
+/// `KEYS`, if all keys that can match have the script's hash tag.
+fn keys(runner: &mut Runner<'_, '_, '_>, pattern: &[u8]) -> Result<Value, Failed> {
+    let (literal, is_whole) = crate::glob::literal_start(pattern);
+    let start = &literal[..literal.len().min(long_key::PLAIN_BYTES_MAX)];
+    let after_brace = start.splitn(2, |byte| *byte == b'{').nth(1).unwrap_or_default();
+    let has_tag = after_brace.iter().position(|byte| *byte == b'}').is_some_and(|at| at > 0);
+    if !(has_tag || is_whole) || long_key::position(&literal).position() != runner.position {
+        return Err(Failed::Limit(error(
+            "CROSSSLOT KEYS in a script needs a pattern with the script's hash tag before any wildcard, such as {tag}:*",
+        )));
+    }
+    if runner.keys.records.is_beside_plain_writes() {
+        return Err(Failed::Limit(error("ERR KEYS in a script needs a namespace that is agreed")));
+    }
+    Ok(runner.keys.matching(&literal, pattern).map_err(CommandError::from)?.into_iter().collect())
+}
+
+/// Leaves a message to the front, which publishes it once the change is decided. Its receivers are not known yet.
+fn publish(
+    runner: &mut Runner<'_, '_, '_>,
+    words: &[Bytes],
+    may_write: bool,
+) -> Result<Value, Failed> {
+    let bytes = || runner.published.iter().flatten().chain(words).map(Bytes::len).sum::<usize>();
+    if words.len() != 3 {
+        return Err(Failed::Own(error(
+            "ERR Wrong number of args calling Redis command from script",
+        )));
+    }
+    if !may_write {
+        return Err(Failed::Own(error(
+            "ERR Write commands are not allowed from read-only scripts.",
+        )));
+    }
+    if runner.published.len() == PUBLISHED_MAX || bytes() > PUBLISHED_BYTES_MAX {
+        return Err(Failed::Limit(error(format_args!(
+            "TOOLARGE one change publishes at most {PUBLISHED_MAX} messages, and {PUBLISHED_BYTES_MAX} bytes"
+        ))));
+    }
+    runner.published.push(words.to_vec());
+    Ok(Value::Integer(0))
+}
+
+/// A state of the sandbox's generator, from 1 to 2^31 - 2. Similar seeds give unlike states.
+fn scramble(seed: u64) -> u64 {
+    xxh3_64(&seed.to_le_bytes()) % ((1 << 31) - 2) + 1
+}
+
+fn failure(cause: &mlua::Error) -> Value {
+    match cause {
+        mlua::Error::CallbackError { cause, .. } => failure(cause),
+        mlua::Error::MemoryError(_) => error(format_args!("ERR {}", too_much_memory())),
+        mlua::Error::RuntimeError(text) => error(format_args!("ERR {text}")),
+        other => error(format_args!("ERR {other}")),
+    }
+}
+
+fn too_much_memory() -> String {
+    format!("the script was stopped: it may take {} MiB of memory", MEMORY_BYTES_MAX >> 20)
+}
+
+/// An error that [stops](Budget::guard) the script.
+fn limit(text: impl std::fmt::Display) -> mlua::Error {
+    mlua::Error::external(text.to_string())
+}
+
+fn error(text: impl std::fmt::Display) -> Value {
+    Value::Error(text.to_string().into())
+}

@@ -1,0 +1,91 @@
+//! The keys that one connection is reading or writing. Only reads of a key may run concurrently.
+//!
+//! The store does not order commands in flight. A read may query an extra replica, or wait for the
+//! disk. A write may wait for a new ring. Small writes overtake a large write, which is then
+//! stamped again.
+
+use std::collections::hash_map::Entry;
+
+use ahash::{AHashMap, RandomState};
+use smallvec::SmallVec;
+
+use super::tag::Tag;
+
+/// What a command does to its key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum KeyAccess {
+    Read,
+    Write,
+}
+
+/// The keyed commands in flight. Keys with the same hash count as one key, which only costs a wait.
+pub struct KeyOrder {
+    /// The hashes of each command's keys, by its tag.
+    commands: AHashMap<u64, SmallVec<[u64; 1]>>,
+    /// For each key hash: the kind of access and the number of commands.
+    keys: AHashMap<u64, (KeyAccess, u32)>,
+}
+
+impl KeyOrder {
+    /// Starts with nothing in flight. `seed` keeps a client from choosing keys whose hashes collide.
+    pub fn new(seed: u64) -> Self {
+        let [commands, keys] = [0, 1].map(|map| RandomState::with_seeds(seed, map, !seed, 0));
+        Self { commands: AHashMap::with_hasher(commands), keys: AHashMap::with_hasher(keys) }
+    }
+
+    /// Whether a command must wait for others on its key.
+    #[inline]
+    pub fn must_wait(&self, key: &[u8], access: KeyAccess) -> bool {
+        let under_way = self.keys.get(&self.hash(key));
+        under_way.is_some_and(|(other, _)| [*other, access].contains(&KeyAccess::Write))
+    }
+
+    /// Whether any key is being written.
+    #[inline]
+    pub fn has_writes(&self) -> bool {
+        self.keys.values().any(|(access, _)| *access == KeyAccess::Write)
+    }
+
+    /// Records one key of a command that starts, and does not have to wait.
+    #[inline]
+    pub fn begin(&mut self, tag: Tag, key: &[u8], access: KeyAccess) {
+        let hash = self.hash(key);
+        self.commands.entry(tag.0).or_default().push(hash);
+        self.keys.entry(hash).or_insert((access, 0)).1 += 1;
+    }
+
+    /// Records that a command has completed.
+    #[inline]
+    pub fn end(&mut self, tag: Tag) {
+        for hash in self.commands.remove(&tag.0).unwrap_or_default() {
+            if let Entry::Occupied(mut key) = self.keys.entry(hash) {
+                key.get_mut().1 -= 1;
+                if key.get().1 == 0 {
+                    key.remove();
+                }
+            }
+        }
+    }
+
+    fn hash(&self, key: &[u8]) -> u64 {
+        self.keys.hasher().hash_one(key)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_key_is_read_until_every_read_of_it_has_ended() {
+        let mut order = KeyOrder::new(0);
+        order.begin(Tag(1), b"k", KeyAccess::Read);
+        order.begin(Tag(2), b"k", KeyAccess::Read);
+        order.end(Tag(1));
+        assert!(
+            order.must_wait(b"k", KeyAccess::Write) && !order.must_wait(b"other", KeyAccess::Write)
+        );
+        order.end(Tag(2));
+        assert!(!order.must_wait(b"k", KeyAccess::Write));
+    }
+}

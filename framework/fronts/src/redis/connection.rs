@@ -1,0 +1,392 @@
+//! One client's connection: performs the I/O for its [`Session`].
+
+mod session;
+mod socket;
+
+use std::future::poll_fn;
+use std::io;
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::time::Instant;
+
+use bytes::BytesMut;
+use peer_ring::Failure;
+use peer_ring::security::{Stream, audit};
+
+pub use session::{NextAction, Session};
+
+use super::front::RedisFront;
+use super::state::SessionState;
+use crate::budget::Share;
+use crate::closing;
+use crate::listener::Accepted;
+use crate::resp::failure::fail;
+use crate::resp::refusal::{Refusal, write_protocol_error};
+use crate::resp::request::{self, ProtocolError, Request, RequestParser};
+use socket::{READ_BYTES_MIN, SocketEvent, socket_event};
+
+/// The maximum size of an inline command, the same as in Redis.
+const INLINE_BYTES_MAX: u32 = 64 * 1024;
+/// The maximum of unfinished requests, and of unread replies, of a client that has not logged in.
+const ANONYMOUS_BYTES_MAX: usize = 16 * 1024;
+/// The response to a client that lacks TLS where it is required.
+const NEEDS_TLS: &[u8] = b"-ERR this port requires TLS\r\n";
+
+/// Serves a client with the session that `open` makes, until either side closes the connection.
+pub async fn serve<S: Session>(
+    front: Arc<RedisFront>,
+    accepted: Accepted,
+    open: impl FnOnce(SessionState) -> S,
+) {
+    let (address, mut stop) = (accepted.address, accepted.stop.clone());
+    let Some((stream, _permit)) = accepted.into_stream(front.tls.as_ref(), NEEDS_TLS).await else {
+        return;
+    };
+    let client = front.clients.enter(address, stream.tcp().local_addr().unwrap_or(front.address));
+    let session = open(SessionState::new(Arc::clone(&front), Arc::clone(&client)));
+    let ended = client.ended();
+    let stopping = async move {
+        tokio::select! {
+            // An error means that the front was dropped, which also counts as a stop.
+            _ = stop.wait_for(|stops| *stops) => {}
+            Ok(()) = ended => {}
+        }
+    };
+    match Connection::new(Arc::clone(&front), stream, session).serve(stopping).await {
+        Ok(()) | Err(CloseReason::Gone) => {}
+        Err(CloseReason::Dropped(reason)) => {
+            front.metrics.dropped();
+            tracing::debug!(%address, reason, "a client was disconnected");
+        }
+    }
+    front.clients.leave(&client);
+}
+
+/// Why a connection ends without a final reply.
+pub enum CloseReason {
+    /// The client has closed it, or it broke.
+    Gone,
+    /// The server dropped the client for this reason.
+    Dropped(&'static str),
+}
+
+impl From<io::Error> for CloseReason {
+    fn from(_: io::Error) -> Self {
+        Self::Gone
+    }
+}
+
+/// The state of a connection.
+///
+/// A connection is *open* until the client has sent its last byte. It is then *heard*: the requests
+/// already received are still answered. A *closing* connection starts no more requests, and replies
+/// only to those in flight.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum ConnectionPhase {
+    Open,
+    Heard,
+    Closing,
+}
+
+/// A client's socket, with its buffers and timeouts.
+pub struct Connection<S: Session> {
+    pub session: S,
+    front: Arc<RedisFront>,
+    stream: Stream,
+    parser: RequestParser,
+    phase: ConnectionPhase,
+    input: BytesMut,
+    /// The size of the next read.
+    read_bytes: usize,
+    /// A request that cannot start until some earlier requests have completed.
+    waiting: Option<Request>,
+    /// A request that may wait for long. No other starts before it has ended.
+    blocked: Option<S::Blocked>,
+    heard_at: Instant,
+    /// When the client stopped accepting pending output.
+    stalled_since: Option<Instant>,
+    /// The deadline for closing the connection, even if replies are pending.
+    ends_at: Option<Instant>,
+    share: Share,
+    bytes_in: usize,
+    bytes_out: usize,
+}
+
+/// Why a [wait](Connection::wait) has ended.
+pub enum WaitEnd {
+    Woken,
+    TimedOut,
+    Stopping,
+}
+
+/// An event that a connection waits for.
+enum ConnectionEvent<Answer> {
+    Answer(Answer),
+    Socket(SocketEvent),
+    Pushes,
+    Watch,
+    Stop,
+}
+
+/// Whether the buffered requests have been started.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum InputState {
+    /// All have started, or the rest must wait for a response.
+    Used,
+    /// There was no room to start all of them.
+    Left,
+}
+
+impl<S: Session> Connection<S> {
+    /// Waits for `woken` on behalf of a blocked request.
+    ///
+    /// The socket is read meanwhile, so that nothing is done for a client that has left.
+    pub async fn wait<F: Future<Output = ()>>(
+        &mut self,
+        woken: impl Fn() -> F,
+        deadline: Option<Instant>,
+        mut stopping: Pin<&mut impl Future<Output = ()>>,
+    ) -> Result<WaitEnd, CloseReason> {
+        while self.phase == ConnectionPhase::Open {
+            let has_output = self.has_output();
+            self.input.reserve(self.read_bytes);
+            let ends = tokio::time::sleep_until(deadline.unwrap_or_else(Instant::now).into());
+            let event = tokio::select! {
+                biased;
+                event = socket_event(&mut self.stream, Some(&mut self.input), has_output) => event?,
+                () = &mut stopping => return Ok(WaitEnd::Stopping),
+                () = ends, if deadline.is_some() => break,
+                () = woken() => return Ok(WaitEnd::Woken),
+            };
+            match event {
+                SocketEvent::Read(0) => return Err(CloseReason::Gone),
+                SocketEvent::Read(bytes) => self.read(bytes),
+                SocketEvent::Writable => self.send()?,
+            }
+            if self.share.resize(self.held_bytes()).is_err() {
+                return Err(CloseReason::Dropped("it sends too much while it is blocked"));
+            }
+        }
+        Ok(WaitEnd::TimedOut)
+    }
+
+    fn new(front: Arc<RedisFront>, stream: Stream, session: S) -> Self {
+        Self {
+            parser: RequestParser::new(protocol_limits(&front, S::ARGUMENTS_MAX)),
+            share: front.budget.share(),
+            front,
+            stream,
+            session,
+            phase: ConnectionPhase::Open,
+            input: BytesMut::new(),
+            read_bytes: READ_BYTES_MIN,
+            waiting: None,
+            blocked: None,
+            heard_at: Instant::now(),
+            stalled_since: None,
+            ends_at: None,
+            bytes_in: 0,
+            bytes_out: 0,
+        }
+    }
+
+    /// Runs turns until the last reply has been sent.
+    async fn serve(mut self, stopping: impl Future<Output = ()>) -> Result<(), CloseReason> {
+        let mut stopping = pin!(stopping);
+        let mut watch = pin!(tokio::time::sleep(self.watch_pause()));
+        let mut is_stopping = false;
+        while !self.is_over() {
+            let (has_output, wants_input) = (self.has_output(), self.wants_input());
+            let (is_watched, is_open) = (self.is_watched(), self.phase == ConnectionPhase::Open);
+            let input = wants_input.then_some(&mut self.input);
+            let has_room = self.session.is_idle() && self.session.state().has_room_for_pushes();
+            let (answer, pushes) = self.session.sources();
+            let event = tokio::select! {
+                biased;
+                answer = answer => ConnectionEvent::Answer(answer),
+                event = socket_event(&mut self.stream, input, has_output) => ConnectionEvent::Socket(event?),
+                () = &mut watch, if is_watched => ConnectionEvent::Watch,
+                () = &mut stopping, if !is_stopping => ConnectionEvent::Stop,
+                () = poll_fn(|context| pushes.poll_ready(context, has_room)), if is_open => ConnectionEvent::Pushes,
+            };
+            self.session.begin_turn();
+            match event {
+                ConnectionEvent::Answer(answer) => self.session.answer(answer),
+                ConnectionEvent::Socket(SocketEvent::Read(1..)) if self.has_given_up() => {
+                    return Err(CloseReason::Gone);
+                }
+                ConnectionEvent::Socket(SocketEvent::Read(bytes)) => self.read(bytes),
+                ConnectionEvent::Socket(SocketEvent::Writable) | ConnectionEvent::Pushes => {}
+                ConnectionEvent::Watch => {
+                    self.check_timeouts()?;
+                    watch.as_mut().reset((Instant::now() + self.watch_pause()).into());
+                }
+                ConnectionEvent::Stop => {
+                    is_stopping = true;
+                    watch.as_mut().reset(self.stop().into());
+                }
+            }
+            self.turn().await?;
+            while let Some(blocked) = self.blocked.take() {
+                let has_stopped = Box::pin(S::block(&mut self, blocked, stopping.as_mut())).await?;
+                self.heard_at = self.session.state().now;
+                if has_stopped {
+                    is_stopping = true;
+                    watch.as_mut().reset(self.stop().into());
+                }
+                self.turn().await?;
+            }
+        }
+        self.close().await;
+        Ok(())
+    }
+
+    /// Starts no more requests. Returns when the connection closes, even if replies are pending.
+    fn stop(&mut self) -> Instant {
+        self.phase = ConnectionPhase::Closing;
+        *self.ends_at.insert(self.session.state().now + self.front.grace)
+    }
+
+    /// Handles responses, starts buffered requests, and sends ready replies.
+    async fn turn(&mut self) -> Result<(), CloseReason> {
+        self.session.take_answers();
+        let (is_open, is_idle) = (self.phase == ConnectionPhase::Open, self.session.is_idle());
+        if self.session.state_mut().write_pushes(is_open, is_idle).map_err(CloseReason::Dropped)? {
+            tokio::task::consume_budget().await;
+        }
+        loop {
+            let input = self.start_requests().await?;
+            self.session.flush();
+            if self.session.is_overfull() {
+                return Err(CloseReason::Dropped("it has too many pending replies"));
+            }
+            self.send()?;
+            if !self.is_logged_in() && self.session.reply_bytes() > ANONYMOUS_BYTES_MAX {
+                return Err(CloseReason::Dropped("it neither logs in nor reads its replies"));
+            }
+            self.check_memory();
+            // Sending may have made room for requests that are still buffered.
+            if input == InputState::Used || !self.session.has_room() {
+                break;
+            }
+        }
+        self.session.state_mut().tally.flush(&self.front.metrics);
+        self.front.metrics.bytes(self.bytes_in, self.bytes_out);
+        (self.bytes_in, self.bytes_out) = (0, 0);
+        Ok(())
+    }
+
+    /// Starts buffered requests while there is room.
+    async fn start_requests(&mut self) -> Result<InputState, CloseReason> {
+        while self.phase != ConnectionPhase::Closing && self.session.has_room() {
+            let request = match self.waiting.take() {
+                Some(request) => request,
+                None => match self.parser.next(&mut self.input) {
+                    Ok(Some(request)) => request,
+                    Ok(None) => return Ok(InputState::Used),
+                    Err(error) => {
+                        self.refuse_input(error);
+                        return Ok(InputState::Used);
+                    }
+                },
+            };
+            match self.session.start(request) {
+                NextAction::Go => {}
+                NextAction::Wait(request) => {
+                    self.waiting = Some(request);
+                    return Ok(InputState::Used);
+                }
+                NextAction::Perform(work) => {
+                    if self.session.perform(work).await {
+                        return Ok(InputState::Left);
+                    }
+                }
+                NextAction::Module(at, first) => {
+                    self.serve_in_module(at, first).await;
+                    // Other connections get their turn, even if the module has waited for nothing.
+                    tokio::task::consume_budget().await;
+                    return Ok(InputState::Left);
+                }
+                NextAction::Block(blocked) => {
+                    self.blocked = Some(blocked);
+                    return Ok(InputState::Used);
+                }
+                NextAction::Close => self.phase = ConnectionPhase::Closing,
+                NextAction::HangUp => return Err(CloseReason::Dropped("it speaks HTTP")),
+            }
+        }
+        Ok(if self.phase == ConnectionPhase::Closing { InputState::Used } else { InputState::Left })
+    }
+
+    /// Serves `first` together with the buffered requests of the same command that follow it.
+    async fn serve_in_module(&mut self, at: usize, first: Request) {
+        let (mut requests, mut broken) = (vec![first], None);
+        let spec = &self.front.modules[at].spec;
+        while requests.len() < self.front.limits.pipeline_max as usize {
+            match self.parser.next(&mut self.input) {
+                Ok(Some(next)) if spec.is_named(next.name()) && spec.takes(next.count()) => {
+                    requests.push(next)
+                }
+                next => {
+                    (broken, self.waiting) =
+                        next.map_or_else(|error| (Some(error), None), |next| (None, next));
+                    break;
+                }
+            }
+        }
+        self.session.state_mut().serve_in_module(at, &requests).await;
+        self.session.begin_turn();
+        if let Some(error) = broken {
+            self.refuse_input(error);
+        }
+    }
+
+    fn refuse_input(&mut self, error: ProtocolError) {
+        self.session.write_last(|writer| write_protocol_error(error, writer));
+        self.phase = ConnectionPhase::Closing;
+    }
+
+    fn is_logged_in(&self) -> bool {
+        self.session.state().access.is_logged_in()
+    }
+
+    /// Closes the connection if the shared memory budget is exceeded, or an anonymous client would use it.
+    fn check_memory(&mut self) {
+        if !self.is_logged_in() && self.input.len() > ANONYMOUS_BYTES_MAX {
+            self.input = BytesMut::new();
+            audit::refused(
+                self.session.state().client.address(),
+                None,
+                "a large request",
+                "not logged in",
+            );
+            self.session.write_last(|writer| Refusal::NotLoggedIn.write(writer));
+            self.phase = ConnectionPhase::Closing;
+        }
+        if self.share.resize(self.held_bytes()).is_err() && self.phase != ConnectionPhase::Closing {
+            self.input = BytesMut::new();
+            self.session.write_last(|writer| fail(&Failure::Overloaded, writer));
+            self.phase = ConnectionPhase::Closing;
+        }
+    }
+
+    fn held_bytes(&self) -> usize {
+        self.input.len() + self.session.reply_bytes() + self.session.prepared_bytes()
+    }
+
+    /// Closes the connection, unless the client already has.
+    async fn close(mut self) {
+        if self.phase != ConnectionPhase::Heard {
+            closing::close(&mut self.stream).await;
+        }
+    }
+}
+
+fn protocol_limits(front: &RedisFront, arguments_max: u32) -> request::Limits {
+    request::Limits {
+        arguments_max: front.limits.arguments_max.min(arguments_max),
+        bulk_bytes_max: front.limits.request_bytes_max,
+        inline_bytes_max: INLINE_BYTES_MAX.min(front.limits.request_bytes_max),
+        request_bytes_max: front.limits.request_bytes_max,
+    }
+}
