@@ -6,8 +6,8 @@
 use std::ffi::c_long;
 use std::time::Duration;
 
-use peer_ring::Handle;
 use peer_ring_kv::Kv;
+use peer_ring_server::AppHandle;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -28,9 +28,9 @@ pub fn configure() {
     }
 }
 
-/// Lets each of the node's `threads` return its free memory from time to time.
-pub fn return_memory(node: &Handle<Kv>, threads: u8) {
-    for _ in 0..threads {
+/// Lets each of the node's threads return its free memory from time to time.
+pub fn return_memory(node: AppHandle<Kv>) {
+    for _ in 0..node.threads() {
         node.spawn(async || {
             loop {
                 tokio::time::sleep(RETURN_EVERY).await;

@@ -1,12 +1,11 @@
-//! The binary still takes every flag and setting that a release offered: `tests/released`.
+//! The binary still takes every flag that a release offered: `tests/released`.
 
 use std::collections::BTreeSet;
 
-use clap::{Command, CommandFactory};
+use clap::Command;
 use peer_ring_testkit::golden;
 
-use crate::cli::Cli;
-use crate::config::{NodeConfig, environment, yaml};
+use crate::cli::command_line;
 
 /// A line for each way to name `command`, one of its flags, a flag's variable, or one of a flag's choices.
 fn collect(before: &str, command: &Command, lines: &mut BTreeSet<String>) {
@@ -38,30 +37,6 @@ fn collect(before: &str, command: &Command, lines: &mut BTreeSet<String>) {
 #[cfg_attr(not(feature = "sim"), ignore = "it lists the simulator's flags too")]
 fn every_released_flag_is_taken() {
     let mut lines = BTreeSet::new();
-    collect("", &Cli::command(), &mut lines);
+    collect("", &command_line(), &mut lines);
     golden::check_offered("tests/released/flags.txt", &lines);
-}
-
-/// What is wrong with a line such as `ring.partitions: 256`, in a file or as a variable.
-fn problem(line: &str) -> Option<String> {
-    let (path, value) = line.split_once(": ").unwrap();
-    let path: Vec<_> = path.split('.').map(str::to_owned).collect();
-    let file =
-        path.iter().rev().fold(value.to_owned(), |inner, field| format!("{{{field}: {inner}}}"));
-    let variable = [(environment::variable(&path), value.to_owned())];
-    let of_file = yaml::parse::<NodeConfig>(&file).err().map(|error| error.to_string());
-    let of_variable = environment::overlay(NodeConfig::default(), &variable).err();
-    match of_file {
-        // A source is a feature of the build.
-        Some(problem) if problem.contains("this build lacks the source") => None,
-        problem => Some(format!("{line}: {}", problem.or(of_variable.map(|it| it.to_string()))?)),
-    }
-}
-
-#[test]
-fn every_released_setting_is_taken_from_a_file_and_from_a_variable() {
-    assert!(problem("ring.nothing: 1").is_some() && problem("ring.strategy: none").is_some());
-    let settings = include_str!("../tests/released/settings.txt").lines();
-    let problems: Vec<_> = settings.filter_map(problem).collect();
-    assert!(problems.is_empty(), "released settings are refused: {problems:#?}");
 }

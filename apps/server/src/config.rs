@@ -2,10 +2,9 @@
 //!
 //! The structs mirror the blocks of the file, and their fields are documented for operators.
 //! [`check`] validates what the types cannot. [`settings`] converts the configuration into the
-//! settings of the library crates. [`load`] and [`environment`] read the values, and
-//! [`live`] has them while the node runs.
+//! settings of the library crates. [`load`] and [`environment`] read the values. Apps add their own
+//! blocks, as [`sections`].
 
-pub mod address;
 pub mod check;
 pub mod data;
 pub mod discovery;
@@ -13,25 +12,27 @@ pub mod environment;
 pub mod flight;
 pub mod fronts;
 pub mod leftovers;
-pub mod limiter;
-pub mod live;
 pub mod load;
 pub mod log;
 pub mod machine;
 pub mod memory;
-pub mod namespaces;
-pub mod observing;
 pub mod origin;
-pub mod pubsub;
+pub mod parts;
+pub mod problem;
 pub mod reach;
+#[cfg(test)]
+mod released;
 pub mod requests;
 pub mod ring;
+pub mod section;
+pub mod sections;
 pub mod security;
 pub mod settings;
+pub mod traces;
+pub mod tree;
 pub mod written;
 pub mod yaml;
 
-use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 
 use peer_ring::LinkSettings;
@@ -43,14 +44,13 @@ use data::DataSection;
 use discovery::DiscoverySection;
 use flight::FlightSection;
 use fronts::FrontsSection;
-use limiter::LimiterSection;
 use log::LogSection;
-use namespaces::NamespaceSection;
-use observing::{CanarySection, TracesSection};
-use pubsub::PubSubSection;
+use parts::Parts;
 use requests::RequestsSection;
 use ring::RingSection;
+use sections::Sections;
 use security::{TlsSection, UsersSection};
+use traces::TracesSection;
 
 /// The complete configuration of a node.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -79,14 +79,8 @@ pub struct NodeConfig {
     pub membership: membership::Settings,
     /// Links to peers.
     pub links: LinkSettings,
-    /// Replication and expiry for each namespace. `default` always exists.
-    pub namespaces: BTreeMap<String, NamespaceSection>,
     /// The client interfaces.
     pub fronts: FrontsSection,
-    /// The rate limiter.
-    pub limiter: LimiterSection,
-    /// Topics and watches.
-    pub pubsub: PubSubSection,
     /// Certificates, and the ports that use them.
     pub tls: TlsSection,
     /// Who may use the node.
@@ -97,10 +91,14 @@ pub struct NodeConfig {
     pub log: LogSection,
     /// Traces of requests.
     pub traces: TracesSection,
-    /// Checks of consistency while the cluster serves.
-    pub canary: CanarySection,
     /// Whether and where the node records its actors' inputs.
     pub flight: FlightSection,
+    /// The blocks of the apps.
+    #[serde(skip)]
+    pub sections: Sections,
+    /// What the server offers.
+    #[serde(skip)]
+    pub parts: Parts,
 }
 
 /// The node itself.
@@ -157,17 +155,15 @@ impl Default for NodeConfig {
             requests: RequestsSection::default(),
             membership: membership::Settings::default(),
             links: LinkSettings::default(),
-            namespaces: BTreeMap::new(),
             fronts: FrontsSection::default(),
-            limiter: LimiterSection::default(),
-            pubsub: PubSubSection::default(),
             tls: TlsSection::default(),
             users: UsersSection::default(),
             stop: StopSection::default(),
             log: LogSection::default(),
             traces: TracesSection::default(),
-            canary: CanarySection::default(),
             flight: FlightSection::default(),
+            sections: Sections::default(),
+            parts: Parts::default(),
         }
     }
 }

@@ -1,10 +1,10 @@
 //! The limit on open files. Each connection needs a file descriptor.
 
-use peer_ring_kv::fronts::Limits;
+use peer_ring_fronts::Limits;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::config::NodeConfig;
-use crate::config::check::ConfigProblem;
+use crate::config::problem::ConfigProblem;
 
 /// Descriptors reserved for peers, probes, discovery and storage, on top of an eighth of the limit.
 const RESERVE: u64 = 64;

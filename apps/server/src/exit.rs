@@ -2,6 +2,7 @@
 
 use std::fmt::Display;
 use std::io::{Error, ErrorKind, Write, stdout};
+use std::path::Path;
 use std::process::ExitCode;
 use std::sync::OnceLock;
 
@@ -10,16 +11,12 @@ use anyhow::anyhow;
 use crate::logging;
 
 /// The exit codes, for `--help`.
-pub const HELP: &str = "\
+pub(crate) const HELP: &str = "\
 Exit codes:
   0    success
-  1    the command failed, or the node rejected it; `wait`: the condition is not met yet;
-       `sim`: a node violated a guarantee
-  2    `sim`: a node crashed
-  3    `sim`: a cluster did not recover after the faults ended
-  4    `flight replay`: the replay diverged from the recording
+  1    the command failed, or the node rejected it; `wait`: the condition is not met yet
   64   invalid command line
-  65   invalid input file; `check`: some keys are damaged or suspect
+  65   invalid input file
   69   no response from the address
   70   the node stopped unexpectedly
   71   an address or a data directory is in use, or another operating system error
@@ -28,7 +25,6 @@ Exit codes:
 
 /// The exit status of the process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[cfg_attr(not(feature = "sim"), allow(dead_code, reason = "some are the simulator's"))]
 pub enum Exit {
     /// Success.
     Ok,
@@ -103,6 +99,26 @@ impl<E: Into<anyhow::Error>> From<E> for CommandFailure {
     }
 }
 
+/// Why a server does not start, or has stopped. Its text names the field, file or address at fault.
+#[derive(Debug)]
+pub struct ServerError(pub(crate) CommandFailure);
+
+impl ServerError {
+    /// The code with which [`Server::main`](crate::Server::main) would exit, from `sysexits.h`.
+    #[must_use]
+    pub fn exit_code(&self) -> u8 {
+        self.0.exit.code()
+    }
+}
+
+impl Display for ServerError {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&in_full(&self.0.cause))
+    }
+}
+
+impl std::error::Error for ServerError {}
+
 /// Attaches an exit status to an error.
 pub trait OrExit<T> {
     /// The value, or a failure that ends the process with `exit`.
@@ -113,6 +129,20 @@ impl<T, E: Into<anyhow::Error>> OrExit<T> for Result<T, E> {
     fn or_exit(self, exit: Exit) -> Result<T, CommandFailure> {
         self.map_err(|cause| CommandFailure { exit, cause: cause.into() })
     }
+}
+
+static PROGRAM: OnceLock<String> = OnceLock::new();
+
+/// Sets the program's name, unless it has been used.
+pub(crate) fn set_program(name: &str) {
+    PROGRAM.get_or_init(|| name.to_owned());
+}
+
+/// The program's name: the one that was set, or that of its file.
+pub(crate) fn program() -> &'static str {
+    let of_file =
+        || Some(Path::new(&std::env::args_os().next()?).file_name()?.to_str()?.to_owned());
+    PROGRAM.get_or_init(|| of_file().unwrap_or_else(|| "peer-ring".to_owned()))
 }
 
 /// The error from a failed write to standard output.
@@ -164,7 +194,7 @@ pub fn say(what: impl Display) {
 
 /// Prints a line to standard error, prefixed with the program's name.
 pub fn complain(what: impl Display) {
-    logging::say(&format!("peer-ring: {what}"));
+    logging::say(&format!("{}: {what}", program()));
 }
 
 #[cfg(test)]

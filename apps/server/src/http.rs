@@ -17,7 +17,7 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
 
 use crate::access::AccessArgs;
-use crate::config::address::{self, AddressReach};
+use crate::address::{self, AddressReach};
 use crate::exit::{CommandFailure, Exit};
 
 const JSON: &str = "Content-Type: application/json\r\n";

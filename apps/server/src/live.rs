@@ -5,27 +5,24 @@ use std::fmt;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use anyhow::{Context, anyhow};
-use peer_ring::{Handle, Sighting};
-use peer_ring_kv::Kv;
+use peer_ring::{AnyApp, Handle, Sighting};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::sync::watch;
 
-use super::discovery::DiscoverySection;
-use super::environment::{put, tree};
-use super::load::ProcessEnvironment;
-use super::observing::CanarySection;
-use super::origin::{DEFAULT, DERIVED, Loaded, leaves};
-use super::{NodeConfig, log};
+use crate::config::origin::{DEFAULT, DERIVED, Loaded};
+use crate::config::problem::ConfigProblems;
+use crate::config::sections::{Sections, pointer};
+use crate::config::tree::{self, leaves};
+use crate::config::{NodeConfig, log};
 use crate::logging;
 
 mod routes;
 
 pub use routes::{LOG_LEVEL, RELOAD, SHOW, module};
 
-/// The fields and blocks that a reload applies.
-const RELOADED: [&str; 8] = [
-    "canary",
+/// The fields and blocks that a reload applies, beside those of apps.
+const RELOADED: [&str; 7] = [
     "data.memory_bytes_max",
     "discovery.static.members",
     "log.level",
@@ -91,12 +88,12 @@ pub struct Change {
 }
 
 /// Loads a node's configuration again.
-pub type Loader = Box<dyn Fn() -> anyhow::Result<Loaded> + Send>;
+pub type Loader = Box<dyn Fn() -> anyhow::Result<Loaded> + Send + Sync>;
 
 /// The configuration of a running node.
 pub struct LiveConfig {
-    node: Handle<Kv>,
-    canary: watch::Sender<CanarySection>,
+    node: Handle<AnyApp>,
+    sections: watch::Sender<Sections>,
     state: Mutex<State>,
 }
 
@@ -109,37 +106,32 @@ struct State {
 }
 
 impl LiveConfig {
-    /// The configuration of a node that has no file to reload.
-    pub fn new(node: Handle<Kv>, config: &NodeConfig) -> Self {
-        let in_force = Loaded::new(config.clone(), &Value::Null, &ProcessEnvironment::default());
-        let state =
-            Mutex::new(State { in_force, pending: Vec::new(), loader: None, members: None });
-        Self { node, canary: watch::Sender::new(config.canary.clone()), state }
-    }
-
-    /// Tells it what the node was started with, and how to load that again.
-    pub fn follow(
-        &self,
+    /// The configuration that `node` was started with. `loader` loads it again, if it has a file.
+    pub fn new(
+        node: Handle<AnyApp>,
         in_force: Loaded,
         loader: Option<Loader>,
         members: Option<watch::Sender<Vec<Sighting>>>,
-    ) {
-        *self.state() = State { in_force, pending: Vec::new(), loader, members };
+    ) -> Self {
+        let sections = watch::Sender::new(in_force.config.sections.clone());
+        let state = Mutex::new(State { in_force, pending: Vec::new(), loader, members });
+        Self { node, sections, state }
     }
 
-    /// The settings of the canary, as they change.
-    pub fn canary(&self) -> watch::Receiver<CanarySection> {
-        self.canary.subscribe()
+    /// The blocks of the apps, as they change.
+    pub fn sections(&self) -> watch::Receiver<Sections> {
+        self.sections.subscribe()
     }
 
     /// The fields in force.
     pub fn in_force(&self) -> InForce {
         let state = self.state();
+        let reloaded = reloaded(&state.in_force.config);
         let field = |(path, value): (Vec<String>, Value)| {
             let name = path.join(".");
             let origin =
                 state.in_force.origins.get(&name).map_or(DEFAULT, String::as_str).to_owned();
-            (name.clone(), Field { value, origin, changes_by: Effect::of(&name) })
+            (name.clone(), Field { value, origin, changes_by: Effect::of(&name, &reloaded) })
         };
         InForce {
             fields: shown(&state.in_force.config).into_iter().map(field).collect(),
@@ -183,12 +175,11 @@ impl LiveConfig {
     fn apply(&self, state: &mut State, wanted: &Loaded) -> anyhow::Result<Vec<Change>> {
         let filter = log::filter(&wanted.config.log.level)
             .map_err(|problem| anyhow!("log.level: {problem}"))?;
-        let (merged, changes) = merge(&state.in_force, wanted);
+        let (merged, changes) = merge(&state.in_force, wanted)?;
         let members = merged.config.members()?;
         self.node.reconfigure(&wanted.config.settings()?.node)?;
         logging::set_filter(&filter);
-        self.canary
-            .send_if_modified(|it| std::mem::replace(it, merged.config.canary.clone()) != *it);
+        self.sections.send_replace(merged.config.sections.clone());
         if let Some(list) = &state.members {
             list.send_if_modified(|it| std::mem::replace(it, members) != *it);
         }
@@ -208,55 +199,58 @@ impl LiveConfig {
 }
 
 /// `in_force` with those fields of `wanted` that a reload applies, and all differences between the two.
-fn merge(in_force: &Loaded, wanted: &Loaded) -> (Loaded, Vec<Change>) {
-    let (mut whole, mut origins) = (tree(&in_force.config), in_force.origins.clone());
-    let (old, new) = (leaves(&whole), leaves(&tree(&wanted.config)));
+fn merge(in_force: &Loaded, wanted: &Loaded) -> anyhow::Result<(Loaded, Vec<Change>)> {
+    let (mut whole, new) = (tree::of(&in_force.config), tree::of(&wanted.config));
+    let (old_fields, new_fields) = (leaves(&whole), leaves(&new));
+    let mut applied = reloaded(&in_force.config);
+    // A list of members that comes or goes is another source of discovery.
+    applied.retain(|path| {
+        let both = whole.pointer_mut(&pointer(path)).zip(new.pointer(&pointer(path)));
+        both.map(|(old, new)| old.clone_from(new)).is_some()
+    });
     let (old_shown, new_shown) = (shown(&in_force.config), shown(&wanted.config));
-    let mut changes = Vec::new();
-    for path in old.keys().chain(new.keys()).collect::<BTreeSet<_>>() {
+    let (mut origins, mut changes) = (in_force.origins.clone(), Vec::new());
+    for path in old_fields.keys().chain(new_fields.keys()).collect::<BTreeSet<_>>() {
         let field = path.join(".");
-        let (changes_by, origin) = match (
-            Effect::of(&field),
-            old.contains_key(path),
-            new.get(path),
-            wanted.origins.get(&field),
-        ) {
-            (Effect::Reload, true, Some(value), Some(origin)) => {
-                put(&mut whole, path, value.clone());
-                origins.insert(field.clone(), origin.clone());
-                (Effect::Reload, None)
-            }
-            // A list of members that comes or goes is another source of discovery.
-            (Effect::Reload, .., origin) => (Effect::Restart, origin),
-            (effect, .., origin) => (effect, origin),
-        };
+        let (changes_by, origin) = (Effect::of(&field, &applied), wanted.origins.get(&field));
+        if let (Effect::Reload, Some(origin)) = (changes_by, origin) {
+            origins.insert(field.clone(), origin.clone());
+        }
         // What follows from another field is no change of its own.
-        let follows =
-            origin.is_some_and(|it| it == DERIVED) && in_force.origins.get(&field) == origin;
-        if old.get(path).unwrap_or(&Value::Null) != new.get(path).unwrap_or(&Value::Null)
-            && !follows
-        {
+        let follows = changes_by != Effect::Reload
+            && origin.is_some_and(|it| it == DERIVED)
+            && in_force.origins.get(&field) == origin;
+        let [old, new] = [&old_fields, &new_fields].map(|it| it.get(path).unwrap_or(&Value::Null));
+        if old != new && !follows {
             let [from, to] =
                 [&old_shown, &new_shown].map(|it| it.get(path).cloned().unwrap_or_default());
             changes.push(Change { field, from, to, changes_by });
         }
     }
-    let config = serde_json::from_value(whole).expect("every part was a configuration's");
-    (Loaded { config, origins }, changes)
+    // A new value may not go with one that waits for a restart.
+    let context = "with the values that only a restart changes";
+    let config = tree::into_config(whole, &in_force.config);
+    let config = config.map_err(|it| ConfigProblems(vec![it])).context(context)?;
+    ConfigProblems::of(config.sections.problems()).context(context)?;
+    Ok((Loaded { config, origins }, changes))
+}
+
+/// The dotted paths of all that a reload applies.
+fn reloaded(config: &NodeConfig) -> Vec<String> {
+    RELOADED.map(str::to_owned).into_iter().chain(config.sections.reloaded()).collect()
 }
 
 /// The fields of a configuration, without its secrets.
 fn shown(config: &NodeConfig) -> BTreeMap<Vec<String>, Value> {
-    let discovery = config.discovery.clone().map(DiscoverySection::without_secrets);
-    leaves(&tree(&NodeConfig { discovery, ..config.clone() }))
+    leaves(&tree::without_secrets(config))
 }
 
 impl Effect {
-    fn of(field: &str) -> Self {
-        let has = |block: &&str| {
+    fn of(field: &str, reloaded: &[String]) -> Self {
+        let has = |block: &str| {
             field.strip_prefix(block).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
         };
-        match (RELOADED.iter().any(has), FOUNDING.iter().any(has)) {
+        match (reloaded.iter().any(|it| has(it)), FOUNDING.into_iter().any(has)) {
             (true, _) => Self::Reload,
             (false, true) => Self::Founding,
             (false, false) => Self::Restart,
@@ -303,21 +297,29 @@ fn in_words(value: &Value) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::{settings::settled, yaml};
+    use crate::config::load::ProcessEnvironment;
+    use crate::config::settings::settled;
+    use crate::fixture;
 
     fn loaded(text: &str) -> Loaded {
         let written = serde_saphyr::from_str(text).unwrap();
-        Loaded::new(settled(yaml::parse(text).unwrap()), &written, &ProcessEnvironment::default())
+        Loaded::new(
+            settled(fixture::parse(text).unwrap()),
+            &fixture::defaults(),
+            &written,
+            &ProcessEnvironment::default(),
+        )
     }
 
     fn changes(before: &str, after: &str) -> Vec<String> {
-        merge(&loaded(before), &loaded(after)).1.iter().map(ToString::to_string).collect()
+        merge(&loaded(before), &loaded(after)).unwrap().1.iter().map(ToString::to_string).collect()
     }
 
     #[test]
     fn every_listed_field_exists() {
-        let fields = shown(&loaded("discovery: {static: {members: []}}").config);
-        for block in RELOADED.iter().chain(&FOUNDING) {
+        let config = loaded("discovery: {static: {members: []}}").config;
+        let fields = shown(&config);
+        for block in reloaded(&config).iter().map(String::as_str).chain(FOUNDING) {
             assert!(fields.keys().any(|path| path.join(".").starts_with(block)), "{block}");
         }
     }

@@ -13,12 +13,8 @@ use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
 use tracing_subscriber::{EnvFilter, reload};
 
-use crate::config::log::{self, LogFormat, LogSection};
+use crate::config::log::{self, LogFormat, LogSection, VARIABLE};
 use crate::output::Output;
-
-/// The variable that overrides the configured level. It holds a filter, such as
-/// `warn,peer_ring=debug`.
-pub const VARIABLE: &str = "PEER_RING_LOG";
 
 /// Silences the discovery client libraries, which log every failed attempt. The source itself logs
 /// an outage at its start, periodically, and at its end. A filter that names a library enables it

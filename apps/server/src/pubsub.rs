@@ -1,16 +1,44 @@
-//! Pub/sub, and what it adds to the fronts.
+//! Pub/sub as a part of a server.
 
-use peer_ring::Handle;
+use futures::FutureExt;
+use futures::future::BoxFuture;
 use peer_ring_kv::Kv;
-use peer_ring_kv::fronts::{KeyspaceEvents, Module};
+use peer_ring_kv::fronts::KeyspaceEvents;
 use peer_ring_pubsub::{PubSub, Settings};
 use serde::{Deserialize, Serialize};
 
-use super::NodeConfig;
-use super::check::ConfigProblem;
+use crate::config::section::{Problems, Section};
+use crate::server::{Server, Service};
 
 /// The most that a message may be allowed.
 const MESSAGE_BYTES_MAX: usize = 512 << 20;
+
+impl Server {
+    /// Adds topics and watches: their Redis commands and HTTP routes, and the block `pubsub`. They need the
+    /// [store](Server::store).
+    pub fn pubsub(mut self) -> Self {
+        self.defaults.parts.modules.push("pubsub");
+        self.section::<PubSubSection>().add_start::<Kv>(|starting| {
+            let node = starting.handle::<Kv>();
+            let section = node.settings::<PubSubSection>();
+            let pubsub = PubSub::start((*node).clone(), section.settings());
+            starting.modules.push(pubsub.module(section.events().unwrap_or_default()));
+            starting.services.push(Box::new(pubsub));
+            Ok(())
+        })
+    }
+}
+
+impl Service for PubSub {
+    fn close(&self) {
+        Self::close(self);
+    }
+
+    /// Sends the last messages.
+    fn finish(&self) -> BoxFuture<'_, ()> {
+        self.drain().boxed()
+    }
+}
 
 /// Topics and watches. `Settings` has the meanings of the bounds.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -50,9 +78,8 @@ impl Default for PubSubSection {
 }
 
 impl PubSubSection {
-    /// Starts the pub/sub of a node.
-    pub fn start(&self, node: Handle<Kv>) -> (PubSub, Module) {
-        let settings = Settings {
+    fn settings(&self) -> Settings {
+        Settings {
             message_bytes_max: self.message_bytes_max,
             subscriber_bytes_max: self.subscriber_bytes_max,
             queued_bytes_max: self.queued_bytes_max,
@@ -60,10 +87,7 @@ impl PubSubSection {
             subscription_bytes_max: self.subscription_bytes_max,
             watches_max: self.watches_max,
             ..Settings::default()
-        };
-        let pubsub = PubSub::start(node, settings);
-        let module = pubsub.module(self.events().unwrap_or_default());
-        (pubsub, module)
+        }
     }
 
     fn events(&self) -> Option<KeyspaceEvents> {
@@ -72,29 +96,27 @@ impl PubSubSection {
     }
 }
 
-/// The settings that are out of range.
-pub fn problems(NodeConfig { pubsub, .. }: &NodeConfig) -> impl Iterator<Item = ConfigProblem> {
-    let too_small = "it is less than 1KiB";
-    let found = [
-        (
-            "keyspace_events",
-            pubsub.events().is_none(),
-            "it takes no other letters than Ag$lshzxeKEtmdn",
-        ),
-        (
-            "message_bytes_max",
-            pubsub.message_bytes_max > MESSAGE_BYTES_MAX,
-            "it is more than 512MiB",
-        ),
-        ("message_bytes_max", pubsub.message_bytes_max == 0, "it is not above 0"),
-        ("subscription_bytes_max", pubsub.subscription_bytes_max < 1_024, too_small),
-        ("subscriber_bytes_max", pubsub.subscriber_bytes_max < 1_024, too_small),
-        ("queued_bytes_max", pubsub.queued_bytes_max < 1_024, too_small),
-        ("backlog_bytes_max", pubsub.backlog_bytes_max < 1_024, too_small),
-    ];
-    let problem = |(field, _, problem): (&str, bool, &str)| ConfigProblem {
-        field: format!("pubsub.{field}"),
-        problem: problem.to_owned(),
-    };
-    found.into_iter().filter(|it| it.1).map(problem)
+impl Section for PubSubSection {
+    const NAME: &'static str = "pubsub";
+
+    fn check(&self, problems: &mut Problems) {
+        if self.events().is_none() {
+            problems.add("keyspace_events", "it takes no other letters than Ag$lshzxeKEtmdn");
+        }
+        match self.message_bytes_max {
+            0 => problems.add("message_bytes_max", "it is not above 0"),
+            1..=MESSAGE_BYTES_MAX => {}
+            _ => problems.add("message_bytes_max", "it is more than 512MiB"),
+        }
+        for (field, bytes) in [
+            ("subscription_bytes_max", self.subscription_bytes_max),
+            ("subscriber_bytes_max", self.subscriber_bytes_max),
+            ("queued_bytes_max", self.queued_bytes_max),
+            ("backlog_bytes_max", self.backlog_bytes_max),
+        ] {
+            if bytes < 1_024 {
+                problems.add(field, "it is less than 1KiB");
+            }
+        }
+    }
 }

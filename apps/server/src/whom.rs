@@ -6,7 +6,7 @@ use peer_ring::admin::api::ErrorBody;
 use serde::de::DeserializeOwned;
 
 use crate::access::AccessArgs;
-use crate::config::address;
+use crate::address;
 use crate::exit::{CommandFailure, Exit, OrExit};
 use crate::http::{AskError, NodeAnswer, NodeClient};
 

@@ -6,7 +6,7 @@ use clap::{Args, ValueEnum};
 use peer_ring_kv::time;
 
 use crate::access::AccessArgs;
-use crate::config::address;
+use crate::address;
 
 /// The maximum of `--size`. The store accepts values of this size by default.
 const SIZE_MAX: u64 = 16 * 1024 * 1024;

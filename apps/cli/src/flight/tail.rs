@@ -14,7 +14,6 @@ use serde_json::json;
 use super::{actor, read, show};
 use crate::exit::{CommandFailure, Exit, complain, say};
 use crate::utc::Utc;
-use crate::wait;
 
 /// Lists the last inputs of a node's actors, with their times.
 ///
@@ -29,7 +28,7 @@ pub struct TailArgs {
     /// A recording, or a directory to take the most recently started recording from.
     path: PathBuf,
     /// List only this much time before the recording's end, such as 90s or 1h.
-    #[arg(long, value_name = "TIME", value_parser = wait::span)]
+    #[arg(long, value_name = "TIME", value_parser = peer_ring_server::span)]
     last: Option<Duration>,
     /// List only the inputs that name this client key.
     #[arg(long, value_name = "KEY")]

@@ -125,7 +125,7 @@ impl Problem {
             Self::Unmet(Unmet::IdReused) => StatusCode::UNPROCESSABLE_ENTITY,
             Self::Rejected(rejection) => rejected(*rejection).0,
             Self::ConditionalWrite { .. } => StatusCode::NOT_IMPLEMENTED,
-            Self::BatchFailed(failure) | Self::Failed(failure) => status(failure),
+            Self::BatchFailed(failure) | Self::Failed(failure) => HttpError::status_of(failure),
         }
     }
 
@@ -245,7 +245,7 @@ fn rejected(rejection: Rejection) -> (StatusCode, &'static str) {
 /// The same of a queue's error.
 fn of_queue(error: &QueueError) -> (StatusCode, &'static str) {
     match error {
-        QueueError::Failed(failure) => (status(failure), failure.code()),
+        QueueError::Failed(failure) => (HttpError::status_of(failure), failure.code()),
         QueueError::Partial(error) => of_queue(error),
         QueueError::Rejected(rejection) => rejected(*rejection),
         QueueError::Refused(Refusal::NoQueue) => (StatusCode::NOT_FOUND, "unknown_queue"),
@@ -267,27 +267,6 @@ fn of_queue(error: &QueueError) -> (StatusCode, &'static str) {
 impl From<QueueError> for Problem {
     fn from(error: QueueError) -> Self {
         Self::Queue(error)
-    }
-}
-
-fn status(failure: &Failure) -> StatusCode {
-    match failure {
-        Failure::TimedOut { .. } => StatusCode::GATEWAY_TIMEOUT,
-        Failure::OutOfMemory { .. } => StatusCode::INSUFFICIENT_STORAGE,
-        Failure::Overloaded => StatusCode::TOO_MANY_REQUESTS,
-        Failure::TooLarge { .. } => StatusCode::PAYLOAD_TOO_LARGE,
-        Failure::UnknownApp { .. }
-        | Failure::BadCommand
-        | Failure::UnreadableRecord
-        | Failure::Panicked => StatusCode::INTERNAL_SERVER_ERROR,
-        Failure::QuorumNotMet { .. }
-        | Failure::PrimaryDown { .. }
-        | Failure::OwnersDown { .. }
-        | Failure::NotReady
-        | Failure::OldWire
-        | Failure::PrimaryBlank { .. }
-        | Failure::WrongEpoch { .. }
-        | Failure::Stopping { .. } => StatusCode::SERVICE_UNAVAILABLE,
     }
 }
 

@@ -10,7 +10,7 @@ use anyhow::{Context, anyhow};
 use clap::Args;
 use peer_ring::security::{CertificateFiles, PeerTls};
 use peer_ring_core::id::check_name;
-use peer_ring_kv::time;
+use peer_ring_fronts::time;
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, PublicKeyData,

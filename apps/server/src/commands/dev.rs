@@ -16,13 +16,13 @@ use peer_ring::Sighting;
 
 use crate::config::discovery::{DiscoverySection, StaticMember, StaticSection};
 use crate::config::log::LogSection;
-use crate::config::{NodeConfig, check, settings};
-use crate::exit::{CommandFailure, Exit, OrExit};
-use crate::node;
+use crate::config::{NodeConfig, check, load, settings};
+use crate::exit::{CommandFailure, Exit, OrExit, program};
 use crate::output::Output;
+use crate::server::{STORE, Server};
 use crate::signals::Signals;
 use crate::table::{Alignment, TextTable};
-use crate::{descriptors, logging};
+use crate::{descriptors, logging, serving};
 use cluster::DevCluster;
 use command::{DevCommand, HELP};
 use watch::ClusterWatcher;
@@ -71,31 +71,43 @@ pub struct DevArgs {
     /// The address to listen on.
     #[arg(long, value_name = "IP", default_value_t = IpAddr::V4(Ipv4Addr::LOCALHOST))]
     pub listen: IpAddr,
+    /// Take the blocks of the apps, such as `namespaces`, from this configuration file. Its other blocks are not used.
+    #[arg(long, value_name = "FILE")]
+    pub config: Option<PathBuf>,
 }
 
 /// Runs the cluster until it is told to stop.
 ///
 /// # Errors
 /// The cluster cannot start, or a node stops unexpectedly.
-pub fn dev(options: &DevArgs) -> Result<Exit, CommandFailure> {
+pub fn dev(server: &Server, options: &DevArgs) -> Result<Exit, CommandFailure> {
+    let mut server = server.clone();
+    if let Some(file) = &options.config {
+        server.defaults.sections =
+            load::read(&server.defaults, file).or_exit(Exit::Config)?.sections;
+    }
     logging::start(&LogSection { level: LOG_LEVEL.to_owned(), ..LogSection::default() })
         .or_exit(Exit::Usage)?;
-    let mut configs = options.configs().or_exit(Exit::Usage)?;
+    let mut configs = options.configs(&server).or_exit(Exit::Usage)?;
     let files = descriptors::raise() / configs.len() as u64;
     for lowered in configs.iter_mut().filter_map(|config| descriptors::fit(config, files)) {
         tracing::info!("{lowered}");
     }
-    actix_rt::System::new().block_on(run(options, configs))
+    actix_rt::System::new().block_on(run(&server, options, configs))
 }
 
-async fn run(options: &DevArgs, configs: Vec<NodeConfig>) -> Result<Exit, CommandFailure> {
+async fn run(
+    server: &Server,
+    options: &DevArgs,
+    configs: Vec<NodeConfig>,
+) -> Result<Exit, CommandFailure> {
     let mut signals = Signals::new()?;
     let grace = Duration::from_millis(configs.iter().map(|c| c.stop.grace_ms).max().unwrap_or(0));
-    let welcome = options.welcome(&configs);
+    let welcome = options.welcome(server, &configs);
     let started = tokio::select! {
         biased;
         _ = signals.next() => return Ok(Exit::Ok),
-        started = DevCluster::start(options, configs) => started,
+        started = DevCluster::start(server, options, configs) => started,
     };
     let mut cluster = started?;
     let is_interrupted = tokio::select! {
@@ -111,7 +123,7 @@ async fn run(options: &DevArgs, configs: Vec<NodeConfig>) -> Result<Exit, Comman
         screen.finish();
         served?;
     }
-    node::stop(cluster.into_servers(), signals, grace, Duration::ZERO).await
+    serving::stop(cluster.into_servers(), signals, grace, Duration::ZERO).await
 }
 
 /// Executes the user's commands until shutdown is requested.
@@ -170,15 +182,20 @@ impl DevArgs {
     }
 
     /// The configurations of the initial nodes.
-    fn configs(&self) -> anyhow::Result<Vec<NodeConfig>> {
+    fn configs(&self, server: &Server) -> anyhow::Result<Vec<NodeConfig>> {
         let members = (0..self.nodes).map(|at| self.member(at)).collect::<Result<Vec<_>, _>>()?;
-        (0..self.nodes).map(|at| self.config(at, members.clone())).collect()
+        (0..self.nodes).map(|at| self.config(server, at, members.clone())).collect()
     }
 
     /// The configuration of node number `at`, which lists `members` and the node itself.
-    fn config(&self, at: u16, mut members: Vec<StaticMember>) -> anyhow::Result<NodeConfig> {
+    fn config(
+        &self,
+        server: &Server,
+        at: u16,
+        mut members: Vec<StaticMember>,
+    ) -> anyhow::Result<NodeConfig> {
         let own = self.member(at)?;
-        let mut config = NodeConfig::default();
+        let mut config = server.defaults.clone();
         config.node.name = Some(own.name.clone());
         config.data.directory = self.data.as_ref().map(|data| data.join(&own.name));
         if members.iter().all(|member| member.name != own.name) {
@@ -187,7 +204,8 @@ impl DevArgs {
         config.node.threads = 1;
         config.cluster = "dev".to_owned();
         config.listen.peers = self.at(self.peer_port, at)?;
-        config.listen.resp = Some(self.at(self.resp_port, at)?);
+        config.listen.resp =
+            config.parts.has_redis.then(|| self.at(self.resp_port, at)).transpose()?;
         config.listen.http = Some(self.at(self.http_port, at)?);
         config.discovery = Some(DiscoverySection::Static(StaticSection { members }));
         config.ring.replicas = self.replicas;
@@ -214,7 +232,8 @@ impl DevArgs {
 
     /// Formats the nodes' listen addresses.
     fn shown(configs: &[&NodeConfig]) -> String {
-        let heading = ["NODE", "REDIS", "HTTP", "PEERS"].map(|name| (name, Alignment::Left));
+        let resp = configs.iter().find_map(|it| it.listen.resp).map_or("", |_| "REDIS");
+        let heading = ["NODE", resp, "HTTP", "PEERS"].map(|name| (name, Alignment::Left));
         let mut table = TextTable::new(heading);
         let show = |address: Option<SocketAddr>| address.map(|a| a.to_string()).unwrap_or_default();
         for NodeConfig { node, listen, .. } in configs {
@@ -225,7 +244,7 @@ impl DevArgs {
         table.to_string()
     }
 
-    fn welcome(&self, configs: &[NodeConfig]) -> String {
+    fn welcome(&self, server: &Server, configs: &[NodeConfig]) -> String {
         let table = Self::shown(&configs.iter().collect::<Vec<_>>());
         let last = self.nodes - 1;
         let host = self.reachable();
@@ -238,15 +257,18 @@ impl DevArgs {
             Some(data) => format!("which keep their records in {}", data.display()),
             None => "in memory".to_owned(),
         };
-        let (first, last) = (self.resp_port, self.resp_port + last);
-        let http = SocketAddr::new(host, self.http_port);
+        let (http, program) = (SocketAddr::new(host, self.http_port), program());
+        let of_store = server.has_app(STORE).then(|| {
+            let (first, last) = (self.resp_port, self.resp_port + last);
+            format!(
+                "{cli} -p {first} SET a 1\n  {cli} -p {last} GET a\n  curl http://{http}/v1/kv/default/a\n  "
+            )
+        });
+        let of_store = of_store.unwrap_or_default();
         format!(
             "A cluster of {nodes} nodes, {place}, each record on {}.\n\n{table}\n\
              Try:\n  \
-             {cli} -p {first} SET a 1\n  \
-             {cli} -p {last} GET a\n  \
-             curl http://{http}/v1/kv/default/a\n  \
-             peer-ring ring --address {http}\n  \
+             {of_store}{program} ring --address {http}\n  \
              http://{http}/dashboard in a browser\n\n\
              It grows and shrinks as you type here:\n{HELP}\n\n\
              Ctrl-C stops it.",
@@ -269,6 +291,7 @@ mod tests {
     use clap::Parser;
 
     use super::*;
+    use crate::fixture::server;
 
     #[derive(Parser)]
     struct Line {
@@ -282,7 +305,7 @@ mod tests {
 
     #[test]
     fn each_node_takes_the_next_ports_and_knows_all_members() {
-        let configs = options("dev --nodes 4").configs().unwrap();
+        let configs = options("dev --nodes 4").configs(&server()).unwrap();
         let listens: Vec<_> = configs.iter().map(|c| c.listen.resp.unwrap().port()).collect();
         assert_eq!(listens, [7401, 7402, 7403, 7404]);
         assert!(configs.iter().all(|config| config.discovery == configs[0].discovery));
@@ -292,16 +315,18 @@ mod tests {
     #[test]
     fn one_node_says_that_it_keeps_one_copy_and_would_keep_more() {
         let options = options("dev --nodes 1");
-        let configs = options.configs().unwrap();
+        let configs = options.configs(&server()).unwrap();
         assert_eq!(configs[0].ring.replicas, 3);
-        assert!(options.welcome(&configs).contains("1 nodes, in memory, each record on 1."));
+        assert!(
+            options.welcome(&server(), &configs).contains("1 nodes, in memory, each record on 1.")
+        );
     }
 
     #[test]
     fn one_more_node_knows_those_that_are_there_and_takes_the_next_ports() {
         let options = options("dev --nodes 2");
         let there = vec![options.member(0).unwrap(), options.member(1).unwrap()];
-        let config = options.config(2, there).unwrap();
+        let config = options.config(&server(), 2, there).unwrap();
         assert_eq!(config.node.name.as_deref(), Some("n3"));
         assert_eq!(config.listen.http.unwrap().port(), 7503);
         let names: Vec<_> = config.members().unwrap().into_iter().map(|it| it.name).collect();
@@ -311,14 +336,14 @@ mod tests {
 
     #[test]
     fn ports_past_the_last_one_are_refused() {
-        let error = options("dev --resp-port 65534").configs().unwrap_err();
+        let error = options("dev --resp-port 65534").configs(&server()).unwrap_err();
         assert!(error.to_string().contains("65534"), "{error}");
     }
 
     #[test]
     fn the_welcome_names_every_node_and_a_first_command() {
         let options = options("dev --listen 0.0.0.0");
-        let welcome = options.welcome(&options.configs().unwrap());
+        let welcome = options.welcome(&server(), &options.configs(&server()).unwrap());
         for part in ["n3", "redis-cli -p 7401 SET a 1", "-p 7403 GET a", "curl http://127"] {
             assert!(welcome.contains(part), "{part} in {welcome}");
         }

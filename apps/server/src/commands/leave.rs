@@ -6,8 +6,8 @@ use clap::Args;
 use peer_ring::admin::api::{HasLeft, OrderDecided, ProcessId};
 use tokio::time::{sleep, timeout};
 
+use crate::commands::transfers::{self, TransferProgressBars};
 use crate::exit::{CommandFailure, Exit, complain, say};
-use crate::transfers::{self, TransferProgressBars};
 use crate::whom::{NodeAddressArgs, read, runtime};
 
 /// How often to poll whether the node has left.

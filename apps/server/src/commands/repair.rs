@@ -5,8 +5,8 @@ use std::time::Duration;
 use clap::Args;
 use peer_ring::admin::api::{RepairOrder, RepairStarted};
 
+use crate::commands::wait;
 use crate::exit::{CommandFailure, Exit, complain};
-use crate::wait;
 use crate::whom::{NodeAddressArgs, read, runtime};
 
 /// Compares a node's records with those of the other owners, and copies what either side lacks.

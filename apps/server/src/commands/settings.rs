@@ -4,9 +4,9 @@ use anyhow::anyhow;
 use clap::{Args, Subcommand};
 use serde_json::json;
 
-use crate::config::live::{Change, Effect, InForce, LOG_LEVEL, RELOAD, Reloaded, SHOW};
 use crate::config::origin::DEFAULT;
 use crate::exit::{CommandFailure, Exit, say};
+use crate::live::{Change, Effect, InForce, LOG_LEVEL, RELOAD, Reloaded, SHOW};
 use crate::table::{Alignment, TextTable};
 use crate::whom::{NodeQueryArgs, read, runtime};
 

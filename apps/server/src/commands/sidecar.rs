@@ -1,4 +1,4 @@
-//! `peer-ring sidecar`: the store's fronts beside an app, on a node that is no member.
+//! `peer-ring sidecar`: a server's fronts beside an app, on a node that is no member.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -7,20 +7,19 @@ use std::time::Duration;
 use anyhow::ensure;
 use clap::Args;
 use peer_ring::discovery::Addresses;
-use peer_ring::{Handle, ReadCacheSettings};
-use peer_ring_kv::Kv;
+use peer_ring::{AnyApp, Handle, ReadCacheSettings};
 
 use crate::config::discovery::{DiscoverySection, StaticMember, StaticSection};
-use crate::config::live::Loader;
 use crate::config::load::{self, ProcessEnvironment};
 use crate::config::origin::Loaded;
-use crate::config::{NodeConfig, address, memory};
+use crate::config::{NodeConfig, memory};
 use crate::exit::{CommandFailure, Exit, OrExit, say};
-use crate::server::KvServer;
-use crate::signals::{Hangups, Signals};
-use crate::{descriptors, logging, node};
+use crate::live::Loader;
+use crate::running::Launch;
+use crate::server::{STORE, Server};
+use crate::{address, descriptors, logging, serving};
 
-/// Serves the store to an app on this host, and forwards each request to an owner of its key.
+/// Serves clients on this host, and forwards each request to an owner of its key.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
 A sidecar follows the ring without being a member. It owns nothing, stores nothing, and takes no
@@ -68,14 +67,14 @@ pub struct SidecarArgs {
 ///
 /// # Errors
 /// The configuration is invalid, or the sidecar cannot start or stops unexpectedly.
-pub fn sidecar(options: &SidecarArgs) -> Result<Exit, CommandFailure> {
+pub fn sidecar(server: &Server, options: &SidecarArgs) -> Result<Exit, CommandFailure> {
     let surroundings = ProcessEnvironment::of_this_process().or_exit(Exit::Config)?;
-    let (loaded, [lowered, doubt]) = options.load(&surroundings).or_exit(Exit::Config)?;
+    let (loaded, [lowered, doubt]) = options.load(server, &surroundings).or_exit(Exit::Config)?;
     let config = loaded.config.clone();
     if options.check {
         logging::filter(&config.log).or_exit(Exit::Config)?;
         config.load_security().or_exit(Exit::Config)?;
-        config.limiter.check().or_exit(Exit::Config)?;
+        config.check_files().or_exit(Exit::Config)?;
         say("the configuration is valid");
         return Ok(Exit::Ok);
     }
@@ -94,26 +93,20 @@ pub fn sidecar(options: &SidecarArgs) -> Result<Exit, CommandFailure> {
         age_max: Duration::from_millis(age),
         bytes_max: usize::try_from(options.cache_memory).unwrap_or(usize::MAX),
     });
-    actix_rt::System::new().block_on(async {
-        let (mut signals, hangups) = (Signals::new()?, Hangups::new()?);
-        let server = KvServer::launch_with(&config, settings, Addresses::new(&options.member));
-        let (server, again) = (server.await?, options.clone());
-        let loader: Loader = Box::new(move || Ok(again.load(&surroundings)?.0));
-        server.config().follow(
-            loaded,
-            load::file(options.config.as_deref()).and(Some(loader)),
-            None,
-        );
-        node::reload_on(hangups, server.config());
-        actix_rt::spawn(check_namespace(server.handle(), config.fronts.resp.namespace.clone()));
-        let server = node::serve(server, &mut signals).await?;
-        let grace = Duration::from_millis(config.stop.grace_ms);
-        node::stop(vec![server], signals, grace, Duration::ZERO).await
+    let (again, of) = (options.clone(), server.clone());
+    let loader: Loader = Box::new(move || Ok(again.load(&of, &surroundings)?.0));
+    let loader = server.file(options.config.as_deref()).and(Some(loader));
+    let source = Box::new(Addresses::new(&options.member));
+    serving::run(server, Launch { loaded, loader, members: None, settings, source }, |running| {
+        running.leave = Duration::ZERO;
+        if server.has_app(STORE) {
+            actix_rt::spawn(check_namespace(running.node(), config.fronts.resp.namespace));
+        }
     })
 }
 
 /// Warns if the first ring lacks the namespace of Redis clients. An operator may still create it.
-async fn check_namespace(node: Handle<Kv>, name: String) {
+async fn check_namespace(node: Handle<AnyApp>, name: String) {
     while !node.is_ready() {
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
@@ -128,17 +121,19 @@ impl SidecarArgs {
     /// The configuration, with what the log must say about its memory and its file descriptors.
     fn load(
         &self,
+        server: &Server,
         surroundings: &ProcessEnvironment,
     ) -> anyhow::Result<(Loaded, [Option<String>; 2])> {
-        let (file, mut given) = (load::file(self.config.as_deref()), NodeConfig::default());
+        let (file, mut given) = (server.file(self.config.as_deref()), server.defaults.clone());
         let amend = |config: &mut NodeConfig| {
             given = config.clone();
             self.amend(config, surroundings.host.as_deref())
         };
-        let mut config = load::load_with(file.as_deref(), surroundings, amend)?;
+        let mut config = load::load_with(&server.defaults, file.as_deref(), surroundings, amend)?;
         let lowered = memory::fit(&mut config, memory::limit());
         let doubt = descriptors::fit(&mut config, descriptors::raise()).map(|it| it.to_string());
-        let loaded = Loaded::new(config, &load::as_written(file.as_deref()), surroundings);
+        let loaded =
+            Loaded::new(config, &server.defaults, &load::as_written(file.as_deref()), surroundings);
         Ok((loaded.fitted(&given), [lowered, doubt]))
     }
 
@@ -155,7 +150,8 @@ impl SidecarArgs {
         let (name, address) = (name.clone(), self.member[0].clone());
         let members = vec![StaticMember { name, address, zone: None, weight: None }];
         config.discovery = Some(DiscoverySection::Static(StaticSection { members }));
-        config.namespaces.entry(config.fronts.resp.namespace.clone()).or_default();
+        #[cfg(feature = "store")]
+        crate::store::assume_namespace(config);
         (config.advertise, config.ring) = Default::default();
         Ok(())
     }
@@ -167,7 +163,8 @@ fn member(text: &str) -> Result<String, String> {
 }
 
 fn millis(text: &str) -> Result<u64, &'static str> {
-    let time = peer_ring_kv::time::parse(text).and_then(|time| time.as_millis().try_into().ok());
+    let time =
+        peer_ring_fronts::time::parse(text).and_then(|time| time.as_millis().try_into().ok());
     time.ok_or("give a time with its unit, such as 500ms")
 }
 

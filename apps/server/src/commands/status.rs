@@ -12,7 +12,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::access::AccessArgs;
-use crate::config::address;
+use crate::address;
 use crate::exit::{CommandFailure, Exit, complain, say};
 use crate::http::{AskError, NodeAnswer, NodeClient};
 use crate::table::{Alignment, TextTable, thousands};

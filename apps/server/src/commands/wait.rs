@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::anyhow;
 use clap::Args;
-use peer_ring_kv::time;
+use peer_ring_fronts::time;
 use serde::Deserialize;
 use tokio::time::{Instant, sleep};
 

@@ -4,7 +4,6 @@
 
 mod members;
 
-use std::fmt;
 use std::net::SocketAddr;
 
 use peer_ring::flight::BYTES_MIN as FLIGHT_BYTES_MIN;
@@ -14,16 +13,15 @@ use peer_ring_core::key::Partitions;
 use peer_ring_core::millis;
 use peer_ring_core::quorum::REPLICAS_MAX;
 use peer_ring_core::ring::Strategy;
-use peer_ring_kv::fronts::BadLimit;
-use peer_ring_kv::long_key;
+use peer_ring_fronts::BadLimit;
 
-use super::address::AddressReach;
 use super::discovery::DiscoverySection;
 use super::flight::FlightSection;
 use super::fronts::FrontsSection;
-use super::namespaces::NamespaceSection;
+use super::problem::{ConfigProblem, ConfigProblems};
 use super::ring::RingSection;
-use super::{ListenSection, NodeConfig, NodeSection, address, leftovers, log};
+use super::{ListenSection, NodeConfig, NodeSection, leftovers, log};
+use crate::address::{self, AddressReach};
 
 /// The maximum number of shards per node.
 pub const THREADS_MAX: u8 = 254;
@@ -33,34 +31,6 @@ const WAIT_MS_MAX: u64 = 24 * 60 * 60 * 1_000;
 
 /// The maximum delay before a down member is evicted: a year.
 const EVICT_AFTER_MS_MAX: u64 = 365 * WAIT_MS_MAX;
-
-/// One problem in a configuration.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ConfigProblem {
-    /// The path of the field.
-    pub field: String,
-    /// What is wrong with it.
-    pub problem: String,
-}
-
-impl fmt::Display for ConfigProblem {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.field, self.problem)
-    }
-}
-
-/// All problems in a configuration. Never empty.
-#[derive(Debug, PartialEq, Eq)]
-pub struct ConfigProblems(pub Vec<ConfigProblem>);
-
-impl fmt::Display for ConfigProblems {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let lines: Vec<_> = self.0.iter().map(ConfigProblem::to_string).collect();
-        f.write_str(&lines.join("; "))
-    }
-}
-
-impl std::error::Error for ConfigProblems {}
 
 /// Checks a configuration.
 ///
@@ -83,12 +53,10 @@ pub fn check(config: &NodeConfig) -> Result<(), ConfigProblems> {
         },
     }
     found.cluster(config);
-    for (name, namespace) in &config.namespaces {
-        found.namespace(name, namespace, config);
-    }
     found.fronts(config);
     found.0.extend(config.tls.problems());
-    found.0.extend(super::pubsub::problems(config));
+    found.0.extend(config.sections.problems());
+    found.0.extend(config.parts.constraints.iter().flat_map(|it| it.problems(config)));
     if config.data.memory_bytes_max.is_some_and(|it| it <= config.data.cache_bytes_max.unwrap_or(0))
     {
         found.add("data.memory_bytes_max", "it must be above 0, and above data.cache_bytes_max");
@@ -117,13 +85,9 @@ pub fn check(config: &NodeConfig) -> Result<(), ConfigProblems> {
     if let Some(problem) = config.traces.problem() {
         found.add("traces.otlp", problem);
     }
-    if config.canary.every_ms == Some(0) {
-        found.add("canary.every_ms", "0 is not above 0; null turns the canary off");
-    }
-    found.name("canary.namespace", &config.canary.namespace);
     found.flight(&config.flight);
     found.leftovers(config);
-    if found.0.is_empty() { Ok(()) } else { Err(ConfigProblems(found.0)) }
+    ConfigProblems::of(found.0)
 }
 
 /// The problems found so far.
@@ -346,9 +310,11 @@ impl ProblemCollector {
 
     fn fronts(&mut self, config: &NodeConfig) {
         let FrontsSection { limits, resp, http } = &config.fronts;
-        if !config.namespaces.contains_key(&resp.namespace) {
-            let problem = format!("there is no namespace {} in this file", resp.namespace);
-            self.add("fronts.resp.namespace", problem);
+        if config.listen.resp.is_some() && !config.parts.has_redis {
+            self.add("listen.resp", "this server has no Redis commands");
+        }
+        if config.listen.grpc.is_some() && !config.parts.has_grpc {
+            self.add("listen.grpc", "this server has no gRPC service");
         }
         if resp.idle_timeout_ms == Some(0) {
             self.add("fronts.resp.idle_timeout_ms", "0 is not above 0; use null for never");
@@ -358,54 +324,6 @@ impl ProblemCollector {
         if let Err(BadLimit { name, given, least }) = limits.check() {
             let problem = format!("{given} is too low, it must be at least {least}");
             self.add(format!("fronts.limits.{name}"), problem);
-        }
-        self.wire(config);
-    }
-
-    /// Peers must accept any record that clients may send. Otherwise a replica that lost the record
-    /// could not recover it.
-    fn wire(&mut self, config: &NodeConfig) {
-        let wire = peer_ring_proto::WireLimits::default();
-        let limits = &config.fronts.limits;
-        // The part of a key beyond 64 KiB is stored with its value.
-        let extra = long_key::extra_bytes(limits.key_bytes_max as usize);
-        let value_bytes_max = wire.value_bytes_max.saturating_sub(extra);
-        if limits.value_bytes_max as usize > value_bytes_max {
-            let problem = format!(
-                "{} is more than {value_bytes_max}, the most that peers accept with the longest \
-                 key",
-                limits.value_bytes_max
-            );
-            self.add("fronts.limits.value_bytes_max", problem);
-        }
-    }
-
-    fn namespace(&mut self, name: &str, namespace: &NamespaceSection, config: &NodeConfig) {
-        let replicas = config.replicas();
-        let field = format!("namespaces.{name}");
-        self.name(&field, name);
-        let n = namespace.n.unwrap_or(replicas);
-        if n == 0 || n > replicas {
-            self.add(format!("{field}.n"), format!("{n} is not 1 to ring.replicas, {replicas}"));
-        }
-        for (quorum, count) in [("r", namespace.r), ("w", namespace.w)] {
-            if count == Some(0) {
-                self.add(format!("{field}.{quorum}"), format!("0 is not 1 to n, {n}"));
-            }
-        }
-        let counted = |count: Option<u8>| count.filter(|it| *it > 0);
-        let [n, r, w] = [namespace.n, namespace.r, namespace.w].map(counted);
-        let definition = NamespaceSection { n, r, w, ..namespace.clone() }.definition(replicas);
-        for flaw in definition.iter().flat_map(|it| it.flaws()).filter(|it| it.field != "n") {
-            self.add(format!("{field}.{}", flaw.field), flaw.problem);
-        }
-        let counts = config.namespaces.values().filter_map(|it| it.n).collect();
-        for (choice, is_chosen) in [("sloppy", namespace.sloppy), ("cache", namespace.cache)] {
-            if is_chosen && !config.transfers.exchanges(replicas.into(), &counts) {
-                let problem = "it needs the exchange, which is off: set transfers.exchange_every_ms \
-                    above 0, and transfers.fill_all_owners if an n is less than ring.replicas";
-                self.add(format!("{field}.{choice}"), problem);
-            }
         }
     }
 }

@@ -269,7 +269,8 @@ impl<'de> Visitor<'de> for OneSource {
             known if SOURCES.iter().any(|(name, _)| *name == known) => {
                 let message = format_args!(
                     "this build lacks the source `{known}`: build it with `cargo build --release \
-                     -p peer-ring-cli --features {known}`; {}",
+                     -p peer-ring-cli --features {known}`, or a program of your own after `cargo add \
+                     peer-ring-server --features {known}`; {}",
                     there_is()
                 );
                 return Err(A::Error::custom(message));

@@ -4,29 +4,25 @@
 //! `listen.peers` is `PEER_RING_LISTEN_PEERS`. Strings are taken literally, so `[::1]:7601` needs
 //! no quotes. Any other value is parsed as YAML, as if it were at that place in the file: a list is
 //! `[a, b]`, and no value is `null`. A variable can replace a whole block, and variables for the
-//! block's fields are applied on top. A namespace's fields have variables if the namespace is
-//! configured or is `default`. `-` and `.` in its name become `_`. A variable with the prefix that
+//! block's fields are applied on top. The entries of a map, such as a namespace, have variables
+//! if they exist. `-` and `.` in a name become `_`. A variable with the prefix that
 //! matches no field is an error, because it is probably misspelt. The exceptions are
 //! `PEER_RING_LOG`, `PEER_RING_CONFIG` and `PEER_RING_CLIENT_*`, which are read elsewhere, and the
 //! variables that Kubernetes generates for every service, including one called `peer-ring`.
 
 use std::collections::BTreeSet;
 use std::fmt;
-use std::sync::LazyLock;
 
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use super::NodeConfig;
 use super::discovery::DiscoverySection;
-use super::namespaces::NamespaceSection;
+use super::tree::{self, put, take};
 use super::yaml::{self, YamlError};
 use crate::access;
 
 /// The prefix of all variable names.
 pub const PREFIX: &str = "PEER_RING_";
-
-/// The prefix of the variables for namespace fields.
-const OF_NAMESPACES: &str = "PEER_RING_NAMESPACES_";
 
 /// Variables with our prefix that are read elsewhere.
 const ELSEWHERE: [&str; 2] = ["PEER_RING_LOG", "PEER_RING_CONFIG"];
@@ -59,45 +55,13 @@ pub fn overlay(
     let ours = variables.iter().filter(|(name, _)| name.starts_with(PREFIX));
     let is_read_elsewhere = |name| ELSEWHERE.contains(&name) || access::VARIABLES.contains(&name);
     let ours = ours.filter(|(name, _)| !is_read_elsewhere(name.as_str()));
-    // A variable may define which namespaces exist.
-    let (of_namespaces, others): (Vec<_>, Vec<_>) =
-        ours.partition(|(name, _)| name.starts_with(OF_NAMESPACES));
-    let config = lay(config, &FIELDS, others)?;
-    if of_namespaces.is_empty() {
-        return Ok(config);
-    }
-    let fields = fields_of_namespaces(&config);
-    lay(config, &fields, of_namespaces)
-}
-
-/// Applies the variables of the given fields to a configuration.
-fn lay(
-    config: NodeConfig,
-    fields: &[Vec<String>],
-    variables: Vec<&(String, String)>,
-) -> Result<NodeConfig, EnvironmentError> {
-    let mut given = Vec::new();
-    for (name, text) in variables {
-        let found: Vec<_> = fields.iter().filter(|path| variable(path) == *name).collect();
-        match found[..] {
-            [path] => given.push((path, name, text)),
-            [] if is_service_link(name) => {}
-            [] => return Err(no_such_field(name)),
-            [one, other, ..] => {
-                let problem = format!(
-                    "may be {} or {}: set it in the file, or in PEER_RING_NAMESPACES",
-                    one.join("."),
-                    other.join(".")
-                );
-                return Err(EnvironmentError { variable: name.clone(), problem });
-            }
-        }
-    }
-    // A block comes before its fields.
-    given.sort_by_key(|(path, ..)| path.len());
-    let mut whole = tree(&config);
-    for (path, name, text) in given {
+    let (mut left, mut whole) = (ours.collect::<Vec<_>>(), tree::of(&config));
+    let mut laid = config.clone();
+    // A block comes before its fields, and may define which fields there are.
+    while let Some((at, paths)) = outermost(&whole, &left) {
+        let (name, text) = left.remove(at);
         let wrong = |problem| EnvironmentError { variable: name.clone(), problem };
+        let path = only(&paths).map_err(wrong)?;
         if let Some(other) = other_source(&whole, path) {
             return Err(wrong(format!(
                 "discovery.{other} is the source already, and a node can have only one; \
@@ -107,14 +71,32 @@ fn lay(
         let unfit = |error: YamlError| {
             let found = format!("{text:?}");
             let is_shown = error.problem.contains(&found);
-            match yaml::may_be_shown(&document(path, text)) && !is_shown {
+            match yaml::may_be_shown(&config, &document(path, text)) && !is_shown {
                 true => wrong(format!("{}, in {found}", error.problem)),
                 false => wrong(error.problem),
             }
         };
-        put(&mut whole, path, value(path, text).map_err(unfit)?);
+        put(&mut whole, path, value(&config, path, text).map_err(unfit)?);
+        laid = tree::into_config(whole.clone(), &config).map_err(|it| wrong(it.to_string()))?;
     }
-    Ok(serde_json::from_value(whole).expect("every part was a configuration's"))
+    match left.iter().find(|(name, _)| !is_service_link(name)) {
+        Some((name, _)) => Err(no_such_field(name)),
+        None => Ok(laid),
+    }
+}
+
+/// The index of the variable whose field lies nearest to the root, and the paths of all fields that it may mean.
+fn outermost(whole: &Value, variables: &[&(String, String)]) -> Option<(usize, Vec<Vec<String>>)> {
+    let fields = fields(whole);
+    let meant = |name: &str| fields.iter().filter(|it| variable(it) == name).cloned().collect();
+    let each = variables.iter().map(|(name, _)| -> Vec<_> { meant(name) }).enumerate();
+    each.filter(|(_, paths)| !paths.is_empty()).min_by_key(|(_, paths)| paths[0].len())
+}
+
+fn only(paths: &[Vec<String>]) -> Result<&[String], String> {
+    let [one, other, ..] = paths else { return Ok(&paths[0]) };
+    let (block, one, other) = (variable(&one[..1]), one.join("."), other.join("."));
+    Err(format!("may be {one} or {other}: set it in the file, or in {block}"))
 }
 
 /// The name of the variable of the field at `path`.
@@ -122,33 +104,20 @@ pub fn variable(path: &[String]) -> String {
     format!("{PREFIX}{}", path.join("_").to_uppercase()).replace(['-', '.'], "_")
 }
 
-/// The paths of all namespaces and of their fields.
-fn fields_of_namespaces(config: &NodeConfig) -> Vec<Vec<String>> {
-    let default = peer_ring_kv::namespace::DEFAULT.to_owned();
-    let names: BTreeSet<_> = config.namespaces.keys().cloned().chain([default]).collect();
-    let mut paths = Vec::new();
-    for name in names {
-        let block = serde_json::to_value(NamespaceSection::default()).expect("it has scalars only");
-        collect(&block, &mut vec!["namespaces".to_owned(), name], &mut paths);
+/// The paths of all fields and blocks of `whole`, and of every source of discovery.
+fn fields(whole: &Value) -> BTreeSet<Vec<String>> {
+    let mut paths = BTreeSet::new();
+    collect(whole, &mut Vec::new(), &mut paths);
+    for source in DiscoverySection::defaults() {
+        let block = serde_json::to_value(source).expect("maps, lists and scalars can be written");
+        collect(&block, &mut vec!["discovery".to_owned()], &mut paths);
     }
     paths
 }
 
-/// The paths of all fields and blocks.
-static FIELDS: LazyLock<Vec<Vec<String>>> = LazyLock::new(|| {
-    let mut paths = Vec::new();
-    for source in DiscoverySection::defaults() {
-        let config = NodeConfig { discovery: Some(source), ..NodeConfig::default() };
-        collect(&tree(&config), &mut Vec::new(), &mut paths);
-    }
-    paths.sort();
-    paths.dedup();
-    paths
-});
-
-fn collect(value: &Value, path: &mut Vec<String>, paths: &mut Vec<Vec<String>>) {
+fn collect(value: &Value, path: &mut Vec<String>, paths: &mut BTreeSet<Vec<String>>) {
     if !path.is_empty() {
-        paths.push(path.clone());
+        paths.insert(path.clone());
     }
     let Value::Object(block) = value else { return };
     for (name, inner) in block {
@@ -159,10 +128,10 @@ fn collect(value: &Value, path: &mut Vec<String>, paths: &mut Vec<Vec<String>>) 
 }
 
 /// Parses `text` as the value of the field at `path`.
-fn value(path: &[String], text: &str) -> Result<Value, YamlError> {
+fn value(like: &NodeConfig, path: &[String], text: &str) -> Result<Value, YamlError> {
     let read = |text: &str| -> Result<Value, YamlError> {
-        let alone: NodeConfig = yaml::parse(&document(path, text))?;
-        Ok(take(&tree(&alone), path))
+        let alone = yaml::parse(like, &document(path, text))?;
+        Ok(take(&tree::of(&alone), path))
     };
     let as_yaml = read(text);
     let text = text.trim();
@@ -197,27 +166,6 @@ fn other_source<'a>(tree: &'a Value, path: &[String]) -> Option<&'a String> {
     let [first, source, ..] = path else { return None };
     let block = tree["discovery"].as_object().filter(|_| first == "discovery")?;
     block.keys().find(|name| *name != source)
-}
-
-/// A configuration as maps, lists and scalars.
-pub fn tree(config: &NodeConfig) -> Value {
-    serde_json::to_value(config).expect("maps, lists and scalars can be written")
-}
-
-fn take(tree: &Value, path: &[String]) -> Value {
-    path.iter().fold(tree, |block, name| &block[name.as_str()]).clone()
-}
-
-/// Sets the field at `path`.
-pub fn put(tree: &mut Value, path: &[String], value: Value) {
-    let mut place = tree;
-    for name in path {
-        if !place.is_object() {
-            *place = Value::Object(Map::new());
-        }
-        place = &mut place[name.as_str()];
-    }
-    *place = value;
 }
 
 fn no_such_field(name: &str) -> EnvironmentError {

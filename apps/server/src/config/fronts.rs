@@ -5,7 +5,7 @@
 
 use std::net::SocketAddr;
 
-use peer_ring_kv::fronts::{FrontConfig, HttpConfig, Limits, RedisConfig};
+use peer_ring_fronts::{FrontConfig, HttpConfig, Limits, RedisConfig};
 use serde::{Deserialize, Serialize};
 
 /// The client interfaces.

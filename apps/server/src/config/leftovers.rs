@@ -3,14 +3,14 @@
 use serde_json::Value;
 
 use super::NodeConfig;
-use super::check::ConfigProblem;
 use super::discovery::HIDDEN;
-use super::environment::tree;
+use super::problem::ConfigProblem;
+use super::tree;
 
-/// Finds such values in all fields except secrets, which may contain anything.
+/// Finds such values in all fields except secrets and those of apps, which may contain anything.
 pub fn find(config: &NodeConfig) -> Vec<ConfigProblem> {
     let mut found = Vec::new();
-    each_text(&tree(config), &mut String::new(), &mut |field, text| {
+    each_text(&tree::of_node(config), &mut String::new(), &mut |field, text| {
         if let Some(problem) = problem(field, text) {
             found.push(ConfigProblem { field: field.to_owned(), problem });
         }
@@ -42,7 +42,8 @@ pub fn each_text(value: &Value, path: &mut String, see: &mut impl FnMut(&str, &s
     }
 }
 
-fn problem(field: &str, text: &str) -> Option<String> {
+/// What is wrong with the text of a field, if it is such a value.
+pub fn problem(field: &str, text: &str) -> Option<String> {
     if field.contains(".keys[") {
         let problem =
             "is a placeholder, not a key: add --with-secrets to --print-config to show keys";

@@ -7,7 +7,7 @@ use anyhow::{Context, anyhow, bail};
 use serde_json::Value;
 
 use super::discovery::DiscoverySection;
-use super::{NodeConfig, check, environment, yaml};
+use super::{ListenSection, NodeConfig, check, environment, yaml};
 
 /// The largest file that is read.
 const FILE_BYTES_MAX: u64 = 1024 * 1024;
@@ -52,8 +52,12 @@ pub fn file(given: Option<&Path>) -> Option<PathBuf> {
 ///
 /// # Errors
 /// The problem, with its field, line or variable.
-pub fn load(file: Option<&Path>, surroundings: &ProcessEnvironment) -> anyhow::Result<NodeConfig> {
-    load_with(file, surroundings, |_| Ok(()))
+pub fn load(
+    defaults: &NodeConfig,
+    file: Option<&Path>,
+    surroundings: &ProcessEnvironment,
+) -> anyhow::Result<NodeConfig> {
+    load_with(defaults, file, surroundings, |_| Ok(()))
 }
 
 /// As [`load`], with what a command line says on top.
@@ -61,13 +65,14 @@ pub fn load(file: Option<&Path>, surroundings: &ProcessEnvironment) -> anyhow::R
 /// # Errors
 /// As [`load`], or that of `amend`.
 pub fn load_with(
+    defaults: &NodeConfig,
     file: Option<&Path>,
     surroundings: &ProcessEnvironment,
     amend: impl FnOnce(&mut NodeConfig) -> anyhow::Result<()>,
 ) -> anyhow::Result<NodeConfig> {
     let config = match file {
-        Some(file) => read(file)?,
-        None => NodeConfig::default(),
+        Some(file) => read(defaults, file)?,
+        None => defaults.clone(),
     };
     let mut config = environment::overlay(config, &surroundings.variables)?;
     amend(&mut config)?;
@@ -97,9 +102,10 @@ fn text_of(file: &Path) -> anyhow::Result<String> {
     Ok(decode(&bytes).map_err(|problem| anyhow!("{name}: {problem}"))?.into_owned())
 }
 
-fn read(file: &Path) -> anyhow::Result<NodeConfig> {
+/// Parses a file, and neither completes nor checks it.
+pub fn read(defaults: &NodeConfig, file: &Path) -> anyhow::Result<NodeConfig> {
     let (name, text) = (file.display(), text_of(file)?);
-    yaml::parse(&text).map_err(|error| match error.snippet.as_str() {
+    yaml::parse(defaults, &text).map_err(|error| match error.snippet.as_str() {
         "" => anyhow!("{name}: {error}"),
         snippet => anyhow!("{name}: {error}\n{snippet}"),
     })
@@ -127,12 +133,10 @@ pub fn settle(mut config: NodeConfig, surroundings: &ProcessEnvironment) -> Node
         let count = listed.flatten().unwrap_or_default().len();
         config.ring.bootstrap_expect = Some(count.max(1));
     }
-    let replicas = config.replicas();
-    let default = peer_ring_kv::namespace::DEFAULT;
-    config.namespaces.entry(default.to_owned()).or_default();
-    for namespace in config.namespaces.values_mut() {
-        namespace.n = namespace.n.or(Some(replicas));
+    if !config.parts.has_redis && config.listen.resp == ListenSection::default().resp {
+        config.listen.resp = None;
     }
+    config.parts.constraints.clone().iter().for_each(|it| it.settle(&mut config));
     config.fronts.limits = config.fronts.limits.with_room();
     config
 }

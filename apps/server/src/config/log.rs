@@ -4,6 +4,10 @@ use serde::{Deserialize, Serialize};
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::LevelFilter;
 
+/// The variable that overrides the configured level. It holds a filter, such as
+/// `warn,peer_ring=debug`.
+pub const VARIABLE: &str = "PEER_RING_LOG";
+
 /// A node's log settings.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]

@@ -9,8 +9,8 @@ use rustix::fs::{Access, access, statvfs};
 use tokio::net::TcpSocket;
 
 use super::NodeConfig;
-use super::check::{ConfigProblem, ConfigProblems};
 use super::discovery::DiscoverySection;
+use super::problem::{ConfigProblem, ConfigProblems};
 
 /// Directories in which only the kernel can create files, regardless of permissions.
 const OF_THE_SYSTEM: [&str; 2] = ["/proc", "/sys"];
@@ -29,7 +29,7 @@ pub fn check(config: &NodeConfig) -> Result<(), ConfigProblems> {
         })
         .collect();
     found.extend(problem("data.directory", config.data.directory.as_deref()));
-    if found.is_empty() { Ok(()) } else { Err(ConfigProblems(found)) }
+    ConfigProblems::of(found)
 }
 
 /// Warns about ports in use, possibly by this same node, and about an unusable flight directory,

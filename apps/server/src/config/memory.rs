@@ -4,10 +4,10 @@ use std::fs;
 use std::path::Path;
 
 use bytesize::ByteSize;
-use peer_ring_kv::fronts::Limits;
+use peer_ring_fronts::Limits;
 
 use super::NodeConfig;
-use super::check::ConfigProblem;
+use super::problem::ConfigProblem;
 
 /// Links to each peer: one for requests, one for data transfers.
 const LINKS_PER_PEER: u64 = 2;

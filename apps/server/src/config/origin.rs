@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::NodeConfig;
-use super::environment::{tree, variable};
+use super::environment::variable;
 use super::load::ProcessEnvironment;
-use crate::logging;
+use super::log;
+use super::tree::{self, leaves};
 
 /// The origin of a value that nobody has set.
 pub const DEFAULT: &str = "default";
@@ -24,14 +25,19 @@ pub struct Loaded {
 }
 
 impl Loaded {
-    /// `config` was made of a file with the content `written`, and of the process's variables.
-    pub fn new(mut config: NodeConfig, written: &Value, process: &ProcessEnvironment) -> Self {
+    /// `config` was made of `defaults`, a file with the content `written`, and the process's variables.
+    pub fn new(
+        mut config: NodeConfig,
+        defaults: &NodeConfig,
+        written: &Value,
+        process: &ProcessEnvironment,
+    ) -> Self {
         let given = |name: &str| process.variables.iter().find(|(it, _)| it == name);
-        let filter = given(logging::VARIABLE).filter(|(_, text)| !text.is_empty());
+        let filter = given(log::VARIABLE).filter(|(_, text)| !text.is_empty());
         filter.into_iter().for_each(|(_, text)| config.log.level.clone_from(text));
-        let defaults = leaves(&tree(&NodeConfig::default()));
+        let defaults = leaves(&tree::of(defaults));
         // That variable holds a filter, although its name is that of the block.
-        let of_block = |name: String| given(&name).filter(|_| name != logging::VARIABLE);
+        let of_block = |name: String| given(&name).filter(|_| name != log::VARIABLE);
         let origin = |(path, value): (Vec<String>, Value)| {
             let in_file = path.iter().try_fold(written, |block, name| block.get(name));
             let in_variable =
@@ -49,13 +55,13 @@ impl Loaded {
             };
             (path.join("."), origin.to_owned())
         };
-        Self { origins: leaves(&tree(&config)).into_iter().map(origin).collect(), config }
+        Self { origins: leaves(&tree::of(&config)).into_iter().map(origin).collect(), config }
     }
 
     /// Notes that the node has changed some values of `before`, to fit its machine or its options.
     pub fn fitted(mut self, before: &NodeConfig) -> Self {
-        let before = leaves(&tree(before));
-        for (path, value) in leaves(&tree(&self.config)) {
+        let before = leaves(&tree::of(before));
+        for (path, value) in leaves(&tree::of(&self.config)) {
             let is_same = before.get(&path).map_or(value.is_null(), |it| *it == value);
             if !is_same && path != ["log", "level"] {
                 self.origins.insert(path.join("."), DERIVED.to_owned());
@@ -63,16 +69,4 @@ impl Loaded {
         }
         self
     }
-}
-
-/// The fields of a tree, by their paths. A list is one field.
-pub fn leaves(tree: &Value) -> BTreeMap<Vec<String>, Value> {
-    let Value::Object(block) = tree else { return [(Vec::new(), tree.clone())].into() };
-    let within = |(name, inner): (&String, &Value)| {
-        let name = name.clone();
-        leaves(inner)
-            .into_iter()
-            .map(move |(path, value)| ([vec![name.clone()], path].concat(), value))
-    };
-    block.iter().flat_map(within).collect()
 }

@@ -2,10 +2,10 @@
 //! work, so a suspicious address is a warning, not an error.
 
 use super::NodeConfig;
-use super::address::{AddressReach, leads};
-use super::check::ConfigProblem;
-use super::environment::tree;
 use super::leftovers::each_text;
+use super::problem::ConfigProblem;
+use super::tree;
+use crate::address::{AddressReach, leads};
 
 /// Warns if peers on other machines probably cannot reach this node.
 pub fn doubts(config: &NodeConfig) -> Option<ConfigProblem> {
@@ -48,7 +48,7 @@ fn elsewhere(config: &NodeConfig) -> Option<String> {
         return Some(format!("remote nodes, such as {} at {}", other.name, other.address));
     }
     let mut servers = Vec::new();
-    each_text(&tree(config)["discovery"], &mut String::new(), &mut |_, text| {
+    each_text(&tree::of_node(config)["discovery"], &mut String::new(), &mut |_, text| {
         let address = text.split("://").last().unwrap_or_default().trim_end_matches('/');
         match leads(address) {
             AddressReach::Nowhere => {}
@@ -67,10 +67,10 @@ fn elsewhere(config: &NodeConfig) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::yaml;
+    use crate::fixture;
 
     fn said(text: &str) -> String {
-        let config: NodeConfig = yaml::parse(&format!("node: {{name: n1}}\n{text}")).unwrap();
+        let config: NodeConfig = fixture::parse(&format!("node: {{name: n1}}\n{text}")).unwrap();
         doubts(&config).map(|doubt| doubt.to_string()).unwrap_or_default()
     }
 

@@ -4,11 +4,11 @@ use std::path::PathBuf;
 
 use anyhow::Context;
 use peer_ring::security::{CertificateFiles, EVERY_NAMESPACE, FrontTls, PeerTls, Users};
-use peer_ring_kv::fronts::FrontSecurity;
+use peer_ring_fronts::FrontSecurity;
 use serde::{Deserialize, Serialize};
 
 use super::NodeConfig;
-use super::check::ConfigProblem;
+use super::problem::ConfigProblem;
 
 /// Certificates, and the ports that use them.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -146,7 +146,7 @@ impl LoadedSecurity {
         let flaw =
             flaw.map(|it| doubt("tls.certificate", format!("peers will refuse this node: {it}")));
         let mut found = Vec::from_iter(flaw);
-        let exists = |name: &str| name == EVERY_NAMESPACE || config.namespaces.contains_key(name);
+        let exists = |name: &str| name == EVERY_NAMESPACE || config.has_rights_in(name);
         for user in self.fronts.users.current().iter() {
             for grant in user.grants().iter().filter(|it| !exists(&it.namespace)) {
                 let problem = format!(
@@ -177,10 +177,10 @@ fn pair(certificate: &Option<PathBuf>, key: &Option<PathBuf>) -> Option<Certific
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::yaml;
+    use crate::fixture;
 
     fn wrong_fields(tls: &str) -> Vec<String> {
-        let config: NodeConfig = yaml::parse(&format!("tls: {{{tls}}}")).unwrap();
+        let config: NodeConfig = fixture::parse(&format!("tls: {{{tls}}}")).unwrap();
         config.tls.problems().into_iter().map(|it| it.field).collect()
     }
 
@@ -204,7 +204,7 @@ mod tests {
     fn users_beside_an_open_port_for_peers_are_warned_of() {
         let doubt = |more: &str| {
             let text = format!("listen: {{peers: '0.0.0.0:7601'}}\n{more}");
-            doubts(&yaml::parse(&text).unwrap()).is_some()
+            doubts(&fixture::parse(&text).unwrap()).is_some()
         };
         assert!(doubt("users: {file: a}") && doubt("tls: {peers: optional}"));
         assert!(!doubt("") && !doubt("users: {file: a}\ntls: {peers: required}"));

@@ -10,8 +10,7 @@ use peer_ring_core::key::Partitions;
 use peer_ring_core::reconfiguration::reconfigurator;
 use peer_ring_core::ring::Strategy;
 use peer_ring_discovery::Source;
-use peer_ring_kv::fronts::FrontConfig;
-use peer_ring_kv::{Namespace, Namespaces};
+use peer_ring_fronts::FrontConfig;
 use tokio::sync::watch;
 
 use super::check::THREADS_MAX;
@@ -22,9 +21,7 @@ use super::{NodeConfig, load};
 pub struct LibrarySettings {
     /// The node.
     pub node: peer_ring::Config,
-    /// The namespaces of its store.
-    pub namespaces: Namespaces,
-    /// The store's fronts.
+    /// Its fronts.
     pub fronts: FrontConfig,
 }
 
@@ -36,7 +33,7 @@ impl NodeConfig {
     pub fn settings(&self) -> anyhow::Result<LibrarySettings> {
         let Self { listen, stop, .. } = self;
         let fronts = self.fronts.settings(listen.resp, listen.http, stop.grace_ms);
-        Ok(LibrarySettings { node: self.node_settings()?, namespaces: self.store()?, fronts })
+        Ok(LibrarySettings { node: self.node_settings()?, fronts })
     }
 
     fn node_settings(&self) -> anyhow::Result<peer_ring::Config> {
@@ -137,15 +134,6 @@ impl NodeConfig {
     ) -> anyhow::Result<Box<dyn Source>> {
         let discovery = self.discovery.clone().context("discovery is missing")?;
         discovery.source(self.own_sighting()?, listed)
-    }
-
-    fn store(&self) -> anyhow::Result<Namespaces> {
-        let mut namespaces = Namespaces::default();
-        for (name, namespace) in &self.namespaces {
-            let definition = namespace.definition(self.replicas()).context("a count is zero")?;
-            namespaces.insert(Namespace::new(name)?, definition);
-        }
-        Ok(namespaces)
     }
 }
 

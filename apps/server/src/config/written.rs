@@ -7,14 +7,14 @@
 
 use std::fmt;
 
-use peer_ring_kv::time;
+use peer_ring_fronts::time;
 use serde::de::value::StringDeserializer;
 use serde::de::{
-    DeserializeSeed, Deserializer, Error, IgnoredAny, IntoDeserializer, MapAccess, SeqAccess,
-    Visitor,
+    DeserializeSeed, Deserializer, Error, Expected, IgnoredAny, IntoDeserializer, MapAccess,
+    SeqAccess, Visitor,
 };
 
-use super::address;
+use crate::address;
 
 /// The name prefix of user-defined blocks.
 const OWN_PREFIX: &str = "x-";
@@ -29,12 +29,16 @@ const LISTENING: [&str; 6] = ["peers", "resp", "http", "operate", "grpc", "liste
 pub struct FieldDeserializer<'f, D> {
     yaml: D,
     field: &'f str,
+    wanted: Wanted<'f>,
 }
 
-impl<D> FieldDeserializer<'_, D> {
-    /// A whole configuration.
-    pub fn whole(yaml: D) -> Self {
-        Self { yaml, field: "" }
+/// At the root, which blocks are read.
+type Wanted<'f> = Option<&'f dyn Fn(&str) -> bool>;
+
+impl<'f, D> FieldDeserializer<'f, D> {
+    /// The blocks of a whole configuration whose names are `wanted`.
+    pub fn whole(yaml: D, wanted: &'f dyn Fn(&str) -> bool) -> Self {
+        Self { yaml, field: "", wanted: Some(wanted) }
     }
 }
 
@@ -58,7 +62,7 @@ macro_rules! numbers {
 macro_rules! blocks {
     ($($method:ident)*) => {$(
         fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
-            self.yaml.$method(BlockVisitor { visitor, field: self.field })
+            self.yaml.$method(BlockVisitor { visitor, field: self.field, wanted: self.wanted })
         }
     )*};
 }
@@ -78,15 +82,20 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for FieldDeserializer<'_, D> {
     as_they_are! {
         deserialize_any deserialize_bool deserialize_i8 deserialize_i16 deserialize_i32
         deserialize_i64 deserialize_f32 deserialize_f64 deserialize_char deserialize_bytes
-        deserialize_byte_buf deserialize_unit deserialize_identifier deserialize_ignored_any
-        deserialize_string
+        deserialize_byte_buf deserialize_unit deserialize_identifier deserialize_string
     }
 
     fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
-        if LISTENING.contains(&self.field) {
+        let is_address = || (&visitor as &dyn Expected).to_string() == "socket address";
+        if LISTENING.contains(&self.field) && is_address() {
             return self.yaml.deserialize_str(ListenAddressVisitor(visitor));
         }
         self.yaml.deserialize_str(visitor)
+    }
+
+    /// An app's block may lack `deny_unknown_fields`.
+    fn deserialize_ignored_any<V: Visitor<'de>>(self, _: V) -> Result<V::Value, D::Error> {
+        Err(Error::custom(format_args!("unknown field `{}`", self.field)))
     }
 
     fn deserialize_struct<V: Visitor<'de>>(
@@ -95,7 +104,11 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for FieldDeserializer<'_, D> {
         fields: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, D::Error> {
-        self.yaml.deserialize_struct(name, fields, BlockVisitor { visitor, field: self.field })
+        self.yaml.deserialize_struct(
+            name,
+            fields,
+            BlockVisitor { visitor, field: self.field, wanted: self.wanted },
+        )
     }
 
     fn deserialize_enum<V: Visitor<'de>>(
@@ -145,6 +158,7 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for FieldDeserializer<'_, D> {
 struct BlockVisitor<'f, V> {
     visitor: V,
     field: &'f str,
+    wanted: Wanted<'f>,
 }
 
 impl<'de, V: Visitor<'de>> Visitor<'de> for BlockVisitor<'_, V> {
@@ -163,7 +177,7 @@ impl<'de, V: Visitor<'de>> Visitor<'de> for BlockVisitor<'_, V> {
     }
 
     fn visit_some<D: Deserializer<'de>>(self, yaml: D) -> Result<V::Value, D::Error> {
-        self.visitor.visit_some(FieldDeserializer { yaml, field: self.field })
+        self.visitor.visit_some(FieldDeserializer { yaml, field: self.field, wanted: None })
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, items: A) -> Result<V::Value, A::Error> {
@@ -171,20 +185,19 @@ impl<'de, V: Visitor<'de>> Visitor<'de> for BlockVisitor<'_, V> {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, fields: A) -> Result<V::Value, A::Error> {
-        let is_whole = self.field.is_empty();
-        self.visitor.visit_map(BlockFields { fields, is_whole, name: String::new() })
+        self.visitor.visit_map(BlockFields { fields, wanted: self.wanted, name: String::new() })
     }
 }
 
 /// The fields of a block.
-struct BlockFields<A> {
+struct BlockFields<'f, A> {
     fields: A,
-    is_whole: bool,
+    wanted: Wanted<'f>,
     /// The name of the last field read.
     name: String,
 }
 
-impl<'de, A: MapAccess<'de>> MapAccess<'de> for BlockFields<A> {
+impl<'de, A: MapAccess<'de>> MapAccess<'de> for BlockFields<'_, A> {
     type Error = A::Error;
 
     fn next_key_seed<K: DeserializeSeed<'de>>(
@@ -192,7 +205,7 @@ impl<'de, A: MapAccess<'de>> MapAccess<'de> for BlockFields<A> {
         seed: K,
     ) -> Result<Option<K::Value>, A::Error> {
         while let Some(name) = self.fields.next_key::<String>()? {
-            if self.is_whole && name.starts_with(OWN_PREFIX) {
+            if self.wanted.is_some_and(|wanted| name.starts_with(OWN_PREFIX) || !wanted(&name)) {
                 self.fields.next_value::<IgnoredAny>()?;
                 continue;
             }
@@ -231,7 +244,7 @@ impl<'de, S: DeserializeSeed<'de>> DeserializeSeed<'de> for ValueSeed<'_, S> {
     type Value = S::Value;
 
     fn deserialize<D: Deserializer<'de>>(self, yaml: D) -> Result<S::Value, D::Error> {
-        self.seed.deserialize(FieldDeserializer { yaml, field: self.field })
+        self.seed.deserialize(FieldDeserializer { yaml, field: self.field, wanted: None })
     }
 }
 

@@ -5,6 +5,7 @@ use std::cell::RefCell;
 use std::fmt;
 
 use serde::de::DeserializeOwned;
+use serde_json::Value;
 use serde_saphyr::{Error, MessageFormatter, RenderOptions, SnippetMode, UserMessageFormatter};
 
 use super::NodeConfig;
@@ -41,15 +42,40 @@ impl fmt::Display for YamlError {
 
 impl std::error::Error for YamlError {}
 
-/// Parses YAML. `true` and `false` are the only booleans, and unknown fields are rejected.
+/// Parses the configuration of the same server as `defaults`. A block that `text` lacks is theirs.
 ///
 /// # Errors
 /// [`YamlError`] gives the problem and its location.
-pub fn parse<T: DeserializeOwned>(text: &str) -> Result<T, YamlError> {
+pub fn parse(defaults: &NodeConfig, text: &str) -> Result<NodeConfig, YamlError> {
+    let parse = || {
+        let written = RefCell::new(Vec::new());
+        let is_of_node = |name: &str| {
+            let section = defaults.sections.names().find(|it| *it == name);
+            written.borrow_mut().extend(section);
+            section.is_none()
+        };
+        let node = parse_blocks(text, &is_of_node).map_err(|it| with_sections(it, defaults))?;
+        let mut sections = defaults.sections.clone();
+        written.take().into_iter().try_for_each(|name| sections.read(name, text))?;
+        Ok(NodeConfig { sections, parts: defaults.parts.clone(), ..node })
+    };
+    parse().map_err(|error| match may_be_shown(defaults, text) {
+        true => error,
+        false => YamlError { snippet: String::new(), ..error },
+    })
+}
+
+/// Parses the blocks of a file whose names are `wanted`. `true` and `false` are the only booleans, and unknown fields
+/// are rejected.
+pub(super) fn parse_blocks<T: DeserializeOwned>(
+    text: &str,
+    wanted: &dyn Fn(&str) -> bool,
+) -> Result<T, YamlError> {
     let options = serde_saphyr::options! { strict_booleans: true };
     let field = RefCell::new(String::new());
     serde_saphyr::with_deserializer_from_str_with_options(text, options, |deserializer| {
-        serde_path_to_error::deserialize(FieldDeserializer::whole(deserializer)).map_err(|error| {
+        let whole = FieldDeserializer::whole(deserializer, wanted);
+        serde_path_to_error::deserialize(whole).map_err(|error| {
             field.replace(error.path().to_string());
             error.into_inner()
         })
@@ -59,32 +85,50 @@ pub fn parse<T: DeserializeOwned>(text: &str) -> Result<T, YamlError> {
         if let Some(unseen) = unseen(text) {
             error.problem = format!("{}; {unseen}", error.problem);
         }
-        if may_be_shown(text) { error } else { YamlError { snippet: String::new(), ..error } }
+        error
     })
 }
 
-/// Whether an error message may quote from `text`. It must not if the text may contain secrets, the
+/// Adds the blocks of the apps to those that the error for an unknown block lists.
+fn with_sections(error: YamlError, defaults: &NodeConfig) -> YamlError {
+    const FIRST: &str = "expected one of cluster, ";
+    let more: String = defaults.sections.names().map(|name| format!("{name}, ")).collect();
+    let extend = |text: &str| text.replace(FIRST, &format!("{FIRST}{more}"));
+    match error.field.contains('.') {
+        true => error,
+        false => {
+            YamlError { problem: extend(&error.problem), snippet: extend(&error.snippet), ..error }
+        }
+    }
+}
+
+/// Whether an error message may quote from `text`. It must not if the text may contain secrets: those of an app, or the
 /// `keys` of `swim`. Either name may be misspelt, so one of them is enough to hide the text.
 #[must_use]
-pub fn may_be_shown(text: &str) -> bool {
-    let text = text.to_ascii_lowercase();
-    !text.contains("swim") && !text.contains("keys")
+pub fn may_be_shown(config: &NodeConfig, text: &str) -> bool {
+    let lower = text.to_ascii_lowercase();
+    !lower.contains("swim") && !lower.contains("keys") && !config.sections.may_have_secrets(text)
 }
 
 /// Serialises a configuration with its secrets redacted.
 #[must_use]
 pub fn print(config: &NodeConfig) -> String {
     let discovery = config.discovery.clone().map(DiscoverySection::without_secrets);
-    print_whole(&NodeConfig { discovery, ..config.clone() })
+    let mut sections = Value::Object(config.sections.tree());
+    config.sections.hide_secrets(&mut sections);
+    print_blocks(&NodeConfig { discovery, ..config.clone() }, &sections)
 }
 
 /// Serialises a configuration including its secrets.
-///
-/// # Panics
-/// Never: a configuration is made of maps, lists and scalars.
 #[must_use]
 pub fn print_whole(config: &NodeConfig) -> String {
-    serde_saphyr::to_string(config).expect("maps, lists and scalars can be written")
+    print_blocks(config, &Value::Object(config.sections.tree()))
+}
+
+fn print_blocks(node: &NodeConfig, sections: &Value) -> String {
+    let sections = node.sections.names().next().map(|_| serde_saphyr::to_string(sections));
+    let both = [serde_saphyr::to_string(node)].into_iter().chain(sections);
+    both.collect::<Result<_, _>>().expect("maps, lists and scalars can be written")
 }
 
 fn yaml_error(error: &Error, field: String) -> YamlError {

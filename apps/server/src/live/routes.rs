@@ -10,7 +10,7 @@ use axum::{Json, Router};
 use bytes::Bytes;
 use peer_ring::admin::api::{ErrorBody, ErrorDetail};
 use peer_ring::security::{EVERY_NAMESPACE, Rights};
-use peer_ring_kv::fronts::{Module, Requester};
+use peer_ring_fronts::{Module, Requester};
 use serde::Deserialize;
 
 use super::{LiveConfig, Reloaded};
@@ -49,7 +49,7 @@ async fn show(
 
 async fn reload(State(config): State<Arc<LiveConfig>>) -> Response {
     // This thread also runs a shard, which must not wait for a disk.
-    let reloaded = actix_rt::task::spawn_blocking(move || config.reload()).await;
+    let reloaded = tokio::task::spawn_blocking(move || config.reload()).await;
     respond(reloaded.unwrap_or_else(|error| Err(error.into())))
 }
 

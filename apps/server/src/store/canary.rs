@@ -11,22 +11,53 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use peer_ring::{Casts, Handle, PeerState, Seat};
-use peer_ring_core::id::Epoch;
+use peer_ring_core::id::{Epoch, check_name};
 use peer_ring_kv::client::KvClient;
 use peer_ring_kv::{Kv, Ttl};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use serde::{Deserialize, Serialize};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
-use crate::config::observing::CanarySection;
+use crate::config::section::{Problems, Section};
+use crate::handle::AppHandle;
 
 const SERVICE: &str = "peer-ring.canary";
 /// The keys of one node. They are taken in turn.
 const KEYS: u64 = 256;
 /// The most casts of each kind that wait to be handled.
 const CASTS_MAX: usize = 64;
+
+/// The check of reads against acknowledged writes.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct CanarySection {
+    /// The pause between two checks. `None` turns them off.
+    pub every_ms: Option<u64>,
+    /// The namespace that it writes to.
+    pub namespace: String,
+}
+
+impl Default for CanarySection {
+    fn default() -> Self {
+        Self { every_ms: None, namespace: "canary".to_owned() }
+    }
+}
+
+impl Section for CanarySection {
+    const NAME: &'static str = "canary";
+    const RELOADED: &'static [&'static str] = &["every_ms", "namespace"];
+
+    fn check(&self, problems: &mut Problems) {
+        if self.every_ms == Some(0) {
+            problems.add("every_ms", "0 is not above 0; null turns the canary off");
+        }
+        if let Err(bad) = check_name(&self.namespace) {
+            problems.add("namespace", format!("{bad}, in {:?}", self.namespace));
+        }
+    }
+}
 
 #[derive(Serialize, Deserialize)]
 enum Cast {
@@ -47,7 +78,7 @@ struct Counts {
 }
 
 struct Canary {
-    node: Handle<Kv>,
+    node: AppHandle<Kv>,
     casts: Casts,
     answers: mpsc::Receiver<(u64, Found)>,
     counts: Arc<Counts>,
@@ -59,7 +90,7 @@ struct Canary {
 }
 
 /// Starts the canary of a node. It reads for other nodes even while its own checks are off.
-pub fn start(node: &Handle<Kv>, settings: watch::Receiver<CanarySection>) {
+pub fn start(node: &AppHandle<Kv>) {
     let ((read, reads), (answer, answers)) = (mpsc::channel(CASTS_MAX), mpsc::channel(CASTS_MAX));
     let listener = move |from, payload: bytes::Bytes| match serde_json::from_slice(&payload) {
         Ok(Cast::Read { number, namespace, key }) => {
@@ -85,7 +116,7 @@ pub fn start(node: &Handle<Kv>, settings: watch::Receiver<CanarySection>) {
             biased;
             () = stopping => {}
             () = read_for_peers(&reader, &casts, reads) => {}
-            never = canary.run(settings) => match never {},
+            never = canary.run() => match never {},
         }
     });
 }
@@ -114,18 +145,19 @@ fn send(casts: &Casts, to: Seat, cast: &Cast) -> bool {
 }
 
 impl Canary {
-    async fn run(mut self, mut settings: watch::Receiver<CanarySection>) -> Infallible {
+    async fn run(mut self) -> Infallible {
+        let mut settings = self.node.settings::<CanarySection>();
         loop {
-            let CanarySection { every_ms, namespace } = settings.borrow_and_update().clone();
+            let CanarySection { every_ms, namespace } = (*settings).clone();
             tokio::select! {
                 biased;
-                Ok(()) = settings.changed() => {
+                changed = self.node.settings_after(&settings) => {
+                    settings = changed;
                     self.acknowledged.clear();
                     self.counts.lacks_namespace.store(false, Ordering::Relaxed);
                     continue;
                 }
                 () = sleep(Duration::from_millis(every_ms.unwrap_or(0))), if every_ms.is_some() => {}
-                else => std::future::pending().await,
             }
             if !self.node.is_ready() {
                 continue;
@@ -135,7 +167,7 @@ impl Canary {
             if std::mem::replace(&mut self.defined_at, defined_at) != defined_at {
                 self.acknowledged.clear();
             }
-            let client = KvClient::new(self.node.clone()).namespace(&namespace);
+            let client = KvClient::new((*self.node).clone()).namespace(&namespace);
             match (self.counts.lacks_namespace.swap(client.is_err(), Ordering::Relaxed), client) {
                 (_, Ok(client)) => self.check(&client, namespace).await,
                 (was_missing, Err(error)) => {

@@ -77,6 +77,29 @@ impl HttpError {
         Self { may_have_happened, ..Self::new(status, failure.code(), failure.to_string()) }
     }
 
+    /// The usual status of a failure.
+    #[must_use]
+    pub fn status_of(failure: &Failure) -> StatusCode {
+        match failure {
+            Failure::TimedOut { .. } => StatusCode::GATEWAY_TIMEOUT,
+            Failure::OutOfMemory { .. } => StatusCode::INSUFFICIENT_STORAGE,
+            Failure::Overloaded => StatusCode::TOO_MANY_REQUESTS,
+            Failure::TooLarge { .. } => StatusCode::PAYLOAD_TOO_LARGE,
+            Failure::UnknownApp { .. }
+            | Failure::BadCommand
+            | Failure::UnreadableRecord
+            | Failure::Panicked => StatusCode::INTERNAL_SERVER_ERROR,
+            Failure::QuorumNotMet { .. }
+            | Failure::PrimaryDown { .. }
+            | Failure::OwnersDown { .. }
+            | Failure::NotReady
+            | Failure::OldWire
+            | Failure::PrimaryBlank { .. }
+            | Failure::WrongEpoch { .. }
+            | Failure::Stopping { .. } => StatusCode::SERVICE_UNAVAILABLE,
+        }
+    }
+
     /// The body of a request was cut off, or did not arrive within `timeout`.
     #[must_use]
     pub fn no_body(timeout: Duration) -> Self {
@@ -109,6 +132,12 @@ impl HttpError {
     const fn fixed(status: StatusCode, code: &'static str, message: &'static str) -> Self {
         let message = Cow::Borrowed(message);
         Self { status, code, message, may_have_happened: false, operate_port: None }
+    }
+}
+
+impl From<Failure> for HttpError {
+    fn from(failure: Failure) -> Self {
+        Self::failed(Self::status_of(&failure), &failure)
     }
 }
 

@@ -7,19 +7,21 @@ use anyhow::{anyhow, bail};
 use futures::future::{LocalBoxFuture, join_all, pending, select_all};
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
-use peer_ring::{Handle, Sighting};
+use peer_ring::{AnyApp, Handle, Sighting};
 use peer_ring_core::id::NodeName;
 use peer_ring_core::reconfiguration::policy::{Change, Order};
-use peer_ring_kv::Kv;
 use tokio::sync::watch;
 
+use crate::commands::dev::DevArgs;
+use crate::commands::dev::command::{DevCommand, HELP};
+use crate::commands::dev::watch::said;
 use crate::config::NodeConfig;
 use crate::config::discovery::{DiscoverySection, StaticSection};
-use crate::dev::DevArgs;
-use crate::dev::command::{DevCommand, HELP};
-use crate::dev::watch::said;
+use crate::config::load::ProcessEnvironment;
+use crate::config::origin::Loaded;
 use crate::exit::{CommandFailure, in_full};
-use crate::server::KvServer;
+use crate::running::{Launch, RunningServer};
+use crate::server::Server;
 
 /// How long a node may take to get a ring.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
@@ -29,6 +31,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 /// The nodes of a cluster, in the order they were added, and their pending operations.
 pub struct DevCluster {
+    server: Server,
     options: DevArgs,
     nodes: BTreeMap<NodeName, NodePlace>,
     /// The number of nodes ever created.
@@ -45,14 +48,14 @@ struct NodePlace {
 
 enum NodeState {
     Starting,
-    Runs(Box<KvServer>),
-    Leaves(Box<KvServer>),
+    Runs(Box<RunningServer>),
+    Leaves(Box<RunningServer>),
     Killed,
 }
 
 /// A completed operation.
 enum CompletedOperation {
-    Started(NodeName, Result<Box<KvServer>, CommandFailure>),
+    Started(NodeName, Result<Box<RunningServer>, CommandFailure>),
     Left(NodeName, anyhow::Result<()>),
     Evicted(NodeName, anyhow::Result<()>),
     Stopped(NodeName),
@@ -64,6 +67,7 @@ impl DevCluster {
     /// # Errors
     /// When one of them cannot start.
     pub async fn start(
+        server: &Server,
         options: &DevArgs,
         configs: Vec<NodeConfig>,
     ) -> Result<Self, CommandFailure> {
@@ -71,13 +75,14 @@ impl DevCluster {
         let members = configs.first().map(NodeConfig::members).transpose()?.unwrap_or_default();
         let (list, listed) = watch::channel(members);
         // Start concurrently: no node gets a ring before it sees the others.
-        let starts = configs.iter().map(|config| KvServer::start(config, listed.clone()));
+        let starts = configs.iter().map(|config| start(server, config, listed.clone()));
         let servers = join_all(starts).await.into_iter().collect::<Result<Vec<_>, _>>()?;
         let place = |(config, server): (NodeConfig, _)| {
             Ok((name_of(&config)?, NodePlace { config, state: NodeState::Runs(Box::new(server)) }))
         };
         let nodes = configs.into_iter().zip(servers).map(place).collect::<anyhow::Result<_>>()?;
         Ok(Self {
+            server: server.clone(),
             options: options.clone(),
             nodes,
             count,
@@ -88,16 +93,16 @@ impl DevCluster {
 
     /// Waits until every replica on every node has its data.
     pub async fn ready(&self) {
-        join_all(self.servers().map(KvServer::ready)).await;
+        join_all(self.servers().map(RunningServer::until_data)).await;
     }
 
     /// A handle to a running node, if there is one.
-    pub fn handle(&self) -> Option<Handle<Kv>> {
-        self.servers().next().map(KvServer::handle)
+    pub fn handle(&self) -> Option<Handle<AnyApp>> {
+        self.servers().next().map(RunningServer::node)
     }
 
     /// The nodes that run.
-    pub fn into_servers(self) -> Vec<KvServer> {
+    pub fn into_servers(self) -> Vec<RunningServer> {
         let running = |place: NodePlace| match place.state {
             NodeState::Runs(server) | NodeState::Leaves(server) => Some(*server),
             NodeState::Starting | NodeState::Killed => None,
@@ -105,7 +110,7 @@ impl DevCluster {
         self.nodes.into_values().filter_map(running).collect()
     }
 
-    fn servers(&self) -> impl Iterator<Item = &KvServer> {
+    fn servers(&self) -> impl Iterator<Item = &RunningServer> {
         running(&self.nodes)
     }
 
@@ -126,8 +131,8 @@ impl DevCluster {
 
     fn add(&mut self) -> anyhow::Result<String> {
         let mut members = self.list.borrow().clone();
-        let listed: Vec<_> = members.iter().map(crate::dev::member).collect();
-        let config = self.options.config(self.count, listed)?;
+        let listed: Vec<_> = members.iter().map(crate::commands::dev::member).collect();
+        let config = self.options.config(&self.server, self.count, listed)?;
         let (name, shown) = (name_of(&config)?, DevArgs::shown(&[&config]));
         self.count += 1;
         members = config.members().unwrap_or(members);
@@ -142,7 +147,7 @@ impl DevCluster {
             NodeState::Killed => {
                 let mut config = place.config.clone();
                 // Other nodes may have joined or left since.
-                let listed = self.list.borrow().iter().map(crate::dev::member).collect();
+                let listed = self.list.borrow().iter().map(crate::commands::dev::member).collect();
                 config.discovery =
                     Some(DiscoverySection::Static(StaticSection { members: listed }));
                 self.launch(name.clone(), config);
@@ -155,14 +160,14 @@ impl DevCluster {
     }
 
     fn launch(&mut self, name: NodeName, config: NodeConfig) {
-        let (listed, of) = (self.list.subscribe(), config.clone());
+        let (listed, of, server) = (self.list.subscribe(), config.clone(), self.server.clone());
         let place = NodePlace { config, state: NodeState::Starting };
         // The threads of a node that was killed take a moment to let go of its ports and its directory.
         let mut retries = 0..self.nodes.insert(name.clone(), place).map_or(0, |_| RETRIES_MAX);
-        let start = async move {
+        let started = async move {
             let attempts = async {
                 loop {
-                    match KvServer::start(&of, listed.clone()).await {
+                    match start(&server, &of, listed.clone()).await {
                         Err(_) if retries.next().is_some() => tokio::time::sleep(RETRY_PAUSE).await,
                         started => return started,
                     }
@@ -172,13 +177,13 @@ impl DevCluster {
             let late = |_| Err(anyhow!("has no ring after {START_TIMEOUT:?}").into());
             CompletedOperation::Started(name, started.unwrap_or_else(late).map(Box::new))
         };
-        self.under_way.push(start.boxed_local());
+        self.under_way.push(started.boxed_local());
     }
 
     fn remove(&mut self, name: &NodeName) -> anyhow::Result<String> {
         let others = self.nodes.iter().filter(|(other, _)| *other != name);
         let other = others.filter_map(|(_, place)| match &place.state {
-            NodeState::Runs(server) => Some(server.handle()),
+            NodeState::Runs(server) => Some(server.node()),
             NodeState::Starting | NodeState::Leaves(_) | NodeState::Killed => None,
         });
         let other = other.into_iter().next();
@@ -186,7 +191,7 @@ impl DevCluster {
         let of = name.clone();
         match std::mem::replace(&mut place.state, NodeState::Starting) {
             NodeState::Runs(server) => {
-                let handle = server.handle();
+                let handle = server.node();
                 place.state = NodeState::Leaves(server);
                 let leave = async move {
                     let ordered = handle.leave().await;
@@ -281,7 +286,7 @@ impl DevCluster {
                 {
                     let of = name.clone();
                     let stop = async move {
-                        KvServer::stop(vec![*server]).await;
+                        server.stop().await;
                         CompletedOperation::Stopped(of)
                     };
                     self.under_way.push(stop.boxed_local());
@@ -320,7 +325,20 @@ impl DevCluster {
     }
 }
 
-fn running(nodes: &BTreeMap<NodeName, NodePlace>) -> impl Iterator<Item = &KvServer> {
+/// Starts a node, and waits until it has a ring.
+async fn start(
+    server: &Server,
+    config: &NodeConfig,
+    listed: watch::Receiver<Vec<Sighting>>,
+) -> Result<RunningServer, CommandFailure> {
+    let (written, process) = (serde_json::Value::Null, ProcessEnvironment::default());
+    let loaded = Loaded::new(config.clone(), &server.defaults, &written, &process);
+    let running = RunningServer::launch(server, Launch::of_member(loaded, listed)?).await?;
+    running.until_ring().await?;
+    Ok(running)
+}
+
+fn running(nodes: &BTreeMap<NodeName, NodePlace>) -> impl Iterator<Item = &RunningServer> {
     nodes.values().filter_map(|place| match &place.state {
         NodeState::Runs(server) | NodeState::Leaves(server) => Some(&**server),
         NodeState::Starting | NodeState::Killed => None,
@@ -330,7 +348,7 @@ fn running(nodes: &BTreeMap<NodeName, NodePlace>) -> impl Iterator<Item = &KvSer
 /// Waits until a node stops by itself.
 async fn failed(nodes: &BTreeMap<NodeName, NodePlace>) -> CommandFailure {
     let failures: Vec<_> = running(nodes).map(|server| server.failed().boxed_local()).collect();
-    if failures.is_empty() { pending().await } else { select_all(failures).await.0 }
+    if failures.is_empty() { pending().await } else { select_all(failures).await.0.0 }
 }
 
 fn name_of(config: &NodeConfig) -> anyhow::Result<NodeName> {

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use peer_ring::AnyApp;
 use peer_ring::Handle;
 use peer_ring_core::ring::Ring;
-use peer_ring_kv::Kv;
 use tokio::time::Instant;
 
 use crate::table::thousands;
@@ -22,12 +22,12 @@ pub struct ClusterWatcher {
 
 impl ClusterWatcher {
     /// Marks the current ring as reported.
-    pub fn know(&mut self, handle: &Handle<Kv>) {
+    pub fn know(&mut self, handle: &Handle<AnyApp>) {
         self.epoch = handle.view().ring.as_ref().map_or(0, |ring| ring.epoch().0);
     }
 
     /// Describes any change at this node since the last report.
-    pub async fn news(&mut self, handle: &Handle<Kv>) -> Option<String> {
+    pub async fn news(&mut self, handle: &Handle<AnyApp>) -> Option<String> {
         let ring = handle.view().ring.clone()?;
         if ring.epoch().0 > self.epoch {
             self.epoch = ring.epoch().0;
@@ -49,7 +49,7 @@ impl ClusterWatcher {
 }
 
 /// How many replicas of the cluster miss data, as far as this node knows.
-async fn pending(handle: &Handle<Kv>) -> u64 {
+async fn pending(handle: &Handle<AnyApp>) -> u64 {
     let own = handle.stats().await.ring.progress.map_or(0, |progress| progress.pending);
     let statuses = handle.statuses().await;
     let by_name: BTreeMap<_, _> = statuses.iter().map(|it| (&it.member.name, it.pending)).collect();

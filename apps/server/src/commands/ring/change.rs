@@ -7,8 +7,8 @@ use clap::Args;
 use peer_ring::admin::api::{ApplyOrder, OrderDecided, RecoverOrder, RingReport};
 use serde_json::json;
 
+use crate::commands::ring::plan::RingChangeArgs;
 use crate::exit::{CommandFailure, Exit, OrExit, say};
-use crate::ring::plan::RingChangeArgs;
 use crate::whom::{NodeQueryArgs, read};
 
 /// Applies a change together with any pending changes, and resumes ring changes after `cancel`.

@@ -3,10 +3,13 @@
 use std::time::Duration;
 
 use peer_ring_core::id::NAME_BYTES_MAX;
+use peer_ring_kv::long_key;
 
 use super::*;
 use crate::config::discovery::{StaticMember, StaticSection};
 use crate::config::settings::settled;
+use crate::fixture::{self, add_namespace};
+use crate::store::namespaces::NamespaceSection;
 
 fn member(name: &str, address: &str) -> StaticMember {
     StaticMember { name: name.to_owned(), address: address.to_owned(), zone: None, weight: None }
@@ -14,7 +17,7 @@ fn member(name: &str, address: &str) -> StaticMember {
 
 /// The error message for a valid configuration after `change` is applied.
 fn said(change: impl Fn(&mut NodeConfig)) -> String {
-    let mut config = NodeConfig::default();
+    let mut config = fixture::defaults();
     config.node.name = Some("n1".to_owned());
     let members = vec![member("n1", "a:1"), member("n2", "b:1")];
     config.discovery = Some(DiscoverySection::Static(StaticSection { members }));
@@ -47,8 +50,9 @@ fn names_have_letters_digits_and_little_else() {
     let zone = said(|config| members(config)[1].zone = Some("é".to_owned()));
     assert!(zone.starts_with("discovery.static.members[1].zone: "), "{zone}");
     let namespace = said(|config| {
-        config.namespaces.insert(
-            "a/b".to_owned(),
+        add_namespace(
+            config,
+            "a/b",
             NamespaceSection { n: Some(1), ..NamespaceSection::default() },
         );
     });
@@ -84,9 +88,7 @@ fn a_full_ring_has_its_members_for_replicas_and_no_more_than_sixteen() {
             let more = 2..count;
             let more = more.map(|i| member(&format!("m{i}"), &format!("c:{}", i + 1)));
             members(config).extend(more);
-            config
-                .namespaces
-                .insert("x".to_owned(), NamespaceSection { n, ..NamespaceSection::default() });
+            add_namespace(config, "x", NamespaceSection { n, ..NamespaceSection::default() });
         })
     };
     assert_eq!(full(16, Some(16)), "right");
@@ -99,7 +101,7 @@ fn a_full_ring_has_its_members_for_replicas_and_no_more_than_sixteen() {
 fn a_quorum_is_no_larger_than_the_replicas() {
     let with = |namespace: &NamespaceSection| {
         said(|config| {
-            config.namespaces.insert("x".to_owned(), namespace.clone());
+            add_namespace(config, "x", namespace.clone());
         })
     };
     let base = NamespaceSection { n: Some(2), ..NamespaceSection::default() };
@@ -274,7 +276,7 @@ fn a_consistency_is_refused_with_what_it_cannot_keep() {
         ("{consistency: causal, merge: set}", "merge"),
     ] {
         let section: NamespaceSection = serde_saphyr::from_str(section).unwrap();
-        let said = said(|config| _ = config.namespaces.insert("a".to_owned(), section.clone()));
+        let said = said(|config| add_namespace(config, "a", section.clone()));
         assert!(said.starts_with(&format!("namespaces.a.{field}: ")), "{said}");
     }
 }

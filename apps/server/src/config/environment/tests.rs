@@ -2,16 +2,17 @@
 
 use super::*;
 use crate::config::load::{ProcessEnvironment, load};
+use crate::fixture;
 
 fn with(variables: &[(&str, &str)]) -> Result<NodeConfig, EnvironmentError> {
     let owned = |(name, text): &(&str, &str)| ((*name).to_owned(), (*text).to_owned());
-    overlay(NodeConfig::default(), &variables.iter().map(owned).collect::<Vec<_>>())
+    overlay(fixture::defaults(), &variables.iter().map(owned).collect::<Vec<_>>())
 }
 
 #[test]
 fn a_variable_overrides_its_field_and_no_other() {
     let config = with(&[("PEER_RING_LISTEN_PEERS", "0.0.0.0:9"), ("HOME", "/")]).unwrap();
-    let mut expected = NodeConfig::default();
+    let mut expected = fixture::defaults();
     expected.listen.peers = "0.0.0.0:9".parse().unwrap();
     assert_eq!(config, expected);
 }
@@ -74,7 +75,7 @@ fn a_block_replaces_the_block_and_its_fields_are_laid_over_it() {
     .unwrap();
     assert_eq!(config.ring.partitions, 64);
     assert_eq!(config.ring.replicas, 5);
-    assert_eq!(config.namespaces.keys().collect::<Vec<_>>(), ["sessions"]);
+    assert_eq!(fixture::namespaces(&config).keys().collect::<Vec<_>>(), ["default", "sessions"]);
 }
 
 #[test]
@@ -82,7 +83,7 @@ fn a_field_of_a_namespace_leaves_the_rest_of_the_file() {
     let text = "namespaces: {web-sessions: {n: 1, ttl_ms: 1h}, '1': {n: 1}}";
     let laid = |variables: &[(&str, &str)]| {
         let owned = |(name, text): &(&str, &str)| ((*name).to_owned(), (*text).to_owned());
-        let file: NodeConfig = yaml::parse(text).unwrap();
+        let file: NodeConfig = fixture::parse(text).unwrap();
         overlay(file, &variables.iter().map(owned).collect::<Vec<_>>())
     };
     let config = laid(&[
@@ -92,12 +93,12 @@ fn a_field_of_a_namespace_leaves_the_rest_of_the_file() {
     ]);
     let expected = "namespaces: {default: {n: 2}, web-sessions: {n: 3, ttl_ms: 1h}, \
                     '1': {n: 1, ttl_ms: 5000}}";
-    assert_eq!(config.unwrap(), yaml::parse(expected).unwrap());
+    assert_eq!(config.unwrap(), fixture::parse(expected).unwrap());
     let more = laid(&[
         ("PEER_RING_NAMESPACES_CACHE_N", "2"),
         ("PEER_RING_NAMESPACES", "{cache: {w: 1}, a.b: {}, a_b: {}}"),
     ]);
-    assert_eq!(more.unwrap().namespaces["cache"].n, Some(2));
+    assert_eq!(fixture::namespaces(&more.unwrap())["cache"].n, Some(2));
     let unknown = laid(&[("PEER_RING_NAMESPACES_CACHE_N", "2")]).unwrap_err();
     assert!(unknown.problem.starts_with("no configuration field"), "{unknown}");
     let either = laid(&[
@@ -181,12 +182,13 @@ fn what_kubernetes_says_of_a_service_of_our_name_is_not_meant_for_us() {
         ("PEER_RING_LOG", "debug"),
         ("PEER_RING_CONFIG", "node.yml"),
     ];
-    assert_eq!(with(&links).unwrap(), NodeConfig::default());
+    assert_eq!(with(&links).unwrap(), fixture::defaults());
 }
 
 #[test]
 fn no_two_fields_share_a_variable_and_none_looks_like_kubernetes() {
-    let mut names: Vec<_> = FIELDS.iter().map(|path| variable(path)).collect();
+    let mut names: Vec<_> =
+        fields(&tree::of(&fixture::defaults())).iter().map(|path| variable(path)).collect();
     assert!(names.contains(&"PEER_RING_DISCOVERY_STATIC_MEMBERS".to_owned()));
     assert!(names.contains(&"PEER_RING_LOG_LEVEL".to_owned()));
     // A source's port field takes precedence over a service that is named after the source.
@@ -218,7 +220,7 @@ const WRITTEN: [&str; 14] = [
 
 #[test]
 fn whatever_stands_in_a_field_is_understood_or_named() {
-    for path in FIELDS.iter() {
+    for path in fields(&tree::of(&fixture::defaults())).iter() {
         let (field, variable) = (path.join("."), variable(path));
         let source =
             path.get(1).filter(|_| path[0] == "discovery").map_or("static", String::as_str);
@@ -240,7 +242,7 @@ fn whatever_stands_in_a_field_is_understood_or_named() {
                 variables.iter().map(|(name, text)| ((*name).to_owned(), (*text).to_owned()));
             let host = Some("n1".to_owned());
             let surroundings = ProcessEnvironment { variables: variables.collect(), host };
-            if let Err(error) = load(None, &surroundings) {
+            if let Err(error) = load(&fixture::defaults(), None, &surroundings) {
                 // A conflict between two fields may be reported under either name.
                 let (said, block) = (format!("{error:#}"), path[..path.len() - 1].join("."));
                 let is_named = said.contains(&variable) || said.contains(&field);

@@ -7,6 +7,7 @@ use peer_ring_core::ring::Strategy;
 
 use super::*;
 use crate::config::{memory, reach};
+use crate::fixture;
 
 const MEMBERS: &str = "discovery: {static: {members: [{name: n1, address: 127.0.0.1:7601}]}}\n";
 
@@ -21,7 +22,7 @@ fn surroundings(variables: &[(&str, &str)]) -> ProcessEnvironment {
 fn load_text(text: &str, variables: &[(&str, &str)]) -> anyhow::Result<NodeConfig> {
     let mut file = tempfile::NamedTempFile::new().unwrap();
     file.write_all(text.as_bytes()).unwrap();
-    load(Some(file.path()), &surroundings(variables))
+    load(&fixture::defaults(), Some(file.path()), &surroundings(variables))
 }
 
 fn refused(text: &str) -> String {
@@ -30,19 +31,20 @@ fn refused(text: &str) -> String {
 
 #[test]
 fn the_file_that_documents_the_defaults_has_them() {
-    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/config/node.yml");
-    let mut documented = load(Some(Path::new(file)), &surroundings(&[])).unwrap();
+    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../cli/config/node.yml");
+    let mut documented =
+        load(&fixture::defaults(), Some(Path::new(file)), &surroundings(&[])).unwrap();
     let discovery = documented.discovery.take().unwrap();
     assert_eq!(discovery.listed().unwrap()[0].address, "127.0.0.1:7601");
-    let mut defaults = NodeConfig::default();
+    let mut defaults = fixture::defaults();
     defaults.node.name = Some("n1".to_owned());
     assert_eq!(documented, settle(defaults, &ProcessEnvironment::default()));
 }
 
 #[test]
 fn the_file_that_documents_the_defaults_names_every_field() {
-    let file = include_str!("../../../config/node.yml");
-    let printed = yaml::print(&settle(NodeConfig::default(), &surroundings(&[])));
+    let file = include_str!("../../../../cli/config/node.yml");
+    let printed = yaml::print(&settle(fixture::defaults(), &surroundings(&[])));
     for line in printed.lines() {
         let field = line.trim().split(':').next().unwrap().trim_matches('"');
         assert!(file.contains(&format!("{field}:")), "{field} is not in config/node.yml");
@@ -51,7 +53,7 @@ fn the_file_that_documents_the_defaults_names_every_field() {
 
 /// Extracts a source's commented-out block from the file that documents the defaults.
 fn documented(source: &str) -> String {
-    let file = include_str!("../../../config/node.yml");
+    let file = include_str!("../../../../cli/config/node.yml");
     let behind = file.lines().filter_map(|line| line.strip_prefix("  #"));
     // A single space after the # marks prose.
     let yaml = behind.filter(|line| line.starts_with("  ") || line.ends_with(':'));
@@ -65,7 +67,7 @@ fn documented(source: &str) -> String {
 fn the_file_that_documents_the_defaults_has_those_of_every_source() {
     for source in DiscoverySection::defaults().into_iter().filter(|it| it.listed().is_none()) {
         let text = documented(source.name());
-        let config: NodeConfig = yaml::parse(&text).unwrap_or_else(|it| panic!("{text}{it}"));
+        let config: NodeConfig = fixture::parse(&text).unwrap_or_else(|it| panic!("{text}{it}"));
         assert_eq!(config.discovery.as_ref(), Some(&source), "{text}");
         let printed = yaml::print(&config);
         let block = printed.lines().skip_while(|it| *it != "discovery:").skip(1);
@@ -193,7 +195,7 @@ fn the_blocks_of_the_readme_are_right() {
     assert_eq!(blocks.len(), 6, "{blocks:?}");
     for block in blocks {
         let is_built = !block.contains("etcd:") || cfg!(feature = "etcd");
-        match yaml::parse::<NodeConfig>(&format!("discovery:\n{block}\n")) {
+        match fixture::parse(&format!("discovery:\n{block}\n")) {
             Ok(config) => assert!(config.discovery.is_some(), "{block}"),
             Err(error) => assert!(!is_built, "{block}: {error}"),
         }
@@ -273,7 +275,7 @@ fn what_is_printed_can_be_read_back() {
     let config = load_text(&text, &[("PEER_RING_LISTEN_HTTP", "null")]).unwrap();
     let again = load_text(&yaml::print(&config), &[]).unwrap();
     assert_eq!(again, config);
-    assert_eq!(again.namespaces.keys().collect::<Vec<_>>(), ["default", "on", "y"]);
+    assert_eq!(fixture::namespaces(&again).keys().collect::<Vec<_>>(), ["default", "on", "y"]);
 }
 
 #[test]
@@ -287,13 +289,13 @@ fn the_environment_goes_before_the_file() {
 fn no_file_is_needed() {
     let members = "[{name: n1, address: 127.0.0.1:1}]";
     let variables = [("PEER_RING_DISCOVERY_STATIC_MEMBERS", members)];
-    let config = load(None, &surroundings(&variables)).unwrap();
+    let config = load(&fixture::defaults(), None, &surroundings(&variables)).unwrap();
     assert_eq!(config.node.name.as_deref(), Some("n1"), "the host's name");
 }
 
 #[test]
 fn a_wrong_value_of_the_whole_is_said_with_where_it_came_from() {
-    let said = format!("{:#}", load(None, &surroundings(&[])).unwrap_err());
+    let said = format!("{:#}", load(&fixture::defaults(), None, &surroundings(&[])).unwrap_err());
     assert!(said.starts_with("the environment: discovery: is missing"), "{said}");
     let said = refused(&format!("{MEMBERS}ring: {{partitions: 100}}"));
     assert!(said.contains("ring.partitions: 100 is not a power of two"), "{said}");
@@ -329,7 +331,7 @@ fn when_the_ring_changes_is_said_in_the_file_or_the_environment() {
 fn a_namespace_has_as_many_replicas_as_the_ring_unless_it_says() {
     let text = format!("{MEMBERS}ring: {{replicas: 2}}\nnamespaces: {{x: {{n: 1}}, z: {{}}}}\n");
     let config = load_text(&text, &[]).unwrap();
-    let n: Vec<_> = config.namespaces.values().map(|namespace| namespace.n).collect();
+    let n: Vec<_> = fixture::namespaces(&config).values().map(|namespace| namespace.n).collect();
     assert_eq!(n, [Some(2), Some(1), Some(2)], "default, x, z");
 }
 
@@ -346,7 +348,7 @@ fn a_strategy_is_named_in_the_file_or_the_environment() {
 #[test]
 fn a_namespace_of_a_full_ring_is_on_all_members() {
     let config = load_text(&format!("{MEMBERS}ring: {{strategy: full}}\n"), &[]).unwrap();
-    assert_eq!(config.namespaces["default"].n, Some(1));
+    assert_eq!(fixture::namespaces(&config)["default"].n, Some(1));
 }
 
 #[test]
@@ -354,7 +356,7 @@ fn a_file_may_be_in_utf_16_and_have_a_byte_order_mark() {
     let load_bytes = |bytes: &[u8]| {
         let mut file = tempfile::NamedTempFile::new().unwrap();
         file.write_all(bytes).unwrap();
-        load(Some(file.path()), &surroundings(&[]))
+        load(&fixture::defaults(), Some(file.path()), &surroundings(&[]))
     };
     let text = format!("\u{feff}cluster: west\r\n{MEMBERS}");
     let wide: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
@@ -367,6 +369,8 @@ fn a_file_may_be_in_utf_16_and_have_a_byte_order_mark() {
 
 #[test]
 fn a_file_that_cannot_be_read_is_named() {
-    let missing = load(Some(Path::new("/nowhere/node.yml")), &surroundings(&[])).unwrap_err();
+    let missing =
+        load(&fixture::defaults(), Some(Path::new("/nowhere/node.yml")), &surroundings(&[]))
+            .unwrap_err();
     assert!(format!("{missing:#}").starts_with("cannot read /nowhere/node.yml: "), "{missing:#}");
 }

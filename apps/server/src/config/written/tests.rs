@@ -1,13 +1,14 @@
 //! How human-readable values are parsed.
 
-use crate::config::{NodeConfig, yaml};
+use crate::config::NodeConfig;
+use crate::fixture;
 
 fn read(text: &str) -> NodeConfig {
-    yaml::parse(text).unwrap_or_else(|error| panic!("{text}: {error}"))
+    fixture::parse(text).unwrap_or_else(|error| panic!("{text}: {error}"))
 }
 
 fn refused(text: &str) -> String {
-    yaml::parse::<NodeConfig>(text).unwrap_err().to_string()
+    fixture::parse(text).unwrap_err().to_string()
 }
 
 #[test]
@@ -53,7 +54,7 @@ fn fields_that_other_crates_read_are_understood_as_well() {
         Some(300_000)
     );
     assert_eq!(
-        read("namespaces: {x_ms: {ttl_ms: 1d}}").namespaces["x_ms"].ttl_ms,
+        fixture::namespaces(&read("namespaces: {x_ms: {ttl_ms: 1d}}"))["x_ms"].ttl_ms,
         Some(86_400_000)
     );
 }

@@ -1,9 +1,8 @@
-//! The blocks `traces` and `canary`.
+//! The block `traces`.
 
 use std::num::NonZeroU32;
 
-use peer_ring::Handle;
-use peer_ring_kv::Kv;
+use peer_ring::{AnyApp, Handle};
 use serde::{Deserialize, Serialize};
 
 /// Which requests are traced, and where their traces go.
@@ -14,16 +13,6 @@ pub struct TracesSection {
     pub sample_every: Option<NonZeroU32>,
     /// The URL of an OpenTelemetry collector.
     pub otlp: Option<String>,
-}
-
-/// The check of reads against acknowledged writes.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct CanarySection {
-    /// The pause between two checks. `None` turns them off.
-    pub every_ms: Option<u64>,
-    /// The namespace that it writes to.
-    pub namespace: String,
 }
 
 #[cfg(feature = "otlp")]
@@ -37,7 +26,7 @@ impl TracesSection {
     }
 
     /// Sends the traces of `node` to the collector, if there is one.
-    pub fn export(&self, node: &Handle<Kv>) {
+    pub fn export(&self, node: &Handle<AnyApp>) {
         if let Some(exporter) = self.otlp.as_deref().and_then(peer_ring::trace::otlp::Exporter::to)
         {
             exporter.start(node);
@@ -51,15 +40,9 @@ impl TracesSection {
     pub fn problem(&self) -> Option<&'static str> {
         self.otlp
             .as_ref()
-            .and(Some("this build cannot send traces: build it with `--features otlp`"))
+            .and(Some("this build cannot send traces: build it with the feature `otlp`, of peer-ring-cli (`--features otlp`) or of peer-ring-server"))
     }
 
     /// Does nothing: this build has no exporter.
-    pub fn export(&self, _: &Handle<Kv>) {}
-}
-
-impl Default for CanarySection {
-    fn default() -> Self {
-        Self { every_ms: None, namespace: "canary".to_owned() }
-    }
+    pub fn export(&self, _: &Handle<AnyApp>) {}
 }
