@@ -26,12 +26,18 @@ spec:
         - name: visits
           image: visits:latest
           env:
-            - name: POD_NAME
+            - name: PEER_RING_NODE_NAME
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
             - name: POD_IP
               valueFrom:
                 fieldRef: {fieldPath: status.podIP}
+            - {name: PEER_RING_CLUSTER, value: visits}
+            - {name: PEER_RING_DISCOVERY_KUBERNETES_SERVICE, value: visits-peers}
+            # More than half of the most pods that ever run, so that new pods found no second cluster.
+            - {name: PEER_RING_RING_BOOTSTRAP_EXPECT, value: "3"}
+            # The HTTP port takes admin operations, so no service exposes it.
+            - {name: PEER_RING_LISTEN, value: "{peers: '$(POD_IP):7601', http: '$(POD_IP):7501', resp: null}"}
           readinessProbe:
             httpGet: {path: /readyz, port: 7501}
             periodSeconds: 2

@@ -2,40 +2,26 @@
 //!
 //! [The page](README.md) has its manifest.
 
-use std::net::{IpAddr, SocketAddr};
-
 use anyhow::Context;
 use axum::Router;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::routing::get;
-use peer_ring::{Config, Node, Sighting};
-use peer_ring_discovery::kubernetes::{Kubernetes, Settings};
 use peer_ring_kv::client::KvClient;
 use peer_ring_kv::{Kv, Ttl};
+use peer_ring_server::Server;
 use tokio::net::TcpListener;
 
 #[actix_rt::main]
 async fn main() -> anyhow::Result<()> {
     tracing_subscriber::fmt().with_ansi(false).init();
-    let variable = |name| std::env::var(name).with_context(|| format!("{name} is not set"));
-    let ip: IpAddr = variable("POD_IP")?.parse().context("POD_IP")?;
-    let mut config = Config::new(&variable("POD_NAME")?)?;
-    (config.cluster, config.listen) = ("visits".into(), SocketAddr::new(ip, 7601));
-    // More than half of the most pods that ever run, so that new pods found no second cluster.
-    config.changes.bootstrap_expect = Some(3);
-    let peers = Settings { service: Some("visits-peers".into()), ..Settings::default() };
-    peers.check()?;
-    let own = Sighting::new(config.name.clone(), config.listen.to_string());
-    let builder = Node::builder().config(config).discovery(Kubernetes::new(peers, own));
-    let node = builder.app(Kv::default()).launch()?;
+    // The manifest configures the node with variables.
+    let node = Server::new().store().start().await?;
 
     let visits = Router::new().route("/visits/{page}", get(count).post(visit));
-    let visits = visits.with_state(KvClient::new(node.handle()));
-    // The admin routes take orders, so they get a port that no service exposes.
-    for (port, routes) in [(8080, visits), (7501, peer_ring::admin::router(node.handle()))] {
-        actix_rt::spawn(axum::serve(TcpListener::bind((ip, port)).await?, routes).into_future());
-    }
+    let visits = visits.with_state(KvClient::new((*node.handle::<Kv>()).clone()));
+    let ip = std::env::var("POD_IP").context("POD_IP is not set")?;
+    actix_rt::spawn(axum::serve(TcpListener::bind((ip, 8080)).await?, visits).into_future());
     // On SIGTERM the node hands its partitions off, and serves meanwhile.
     Ok(node.run_until_signal().await?)
 }

@@ -20,3 +20,4 @@ mod parity;
 mod peer_ring_http;
 mod readme;
 mod redis_command;
+mod server;

@@ -1,0 +1,86 @@
+//! An app's block of the configuration.
+
+use peer_ring_server::Section;
+use serde::{Deserialize, Serialize};
+
+use crate::shop::{Place, Settings, Shop, server};
+
+#[test]
+fn an_app_is_made_of_its_block_whose_text_stays_text() {
+    let place = Place::new();
+    let node =
+        place.start(server(), "shop: {step: 5, cart_ttl_ms: 2m, greeting: 'Hi {{name}}, $USER'}");
+    let shop = node.handle::<Shop>();
+    assert_eq!(place.runtime.block_on(shop.ask("a".into())), Ok(5));
+    let settings = shop.settings::<Settings>();
+    assert_eq!((settings.cart_ttl_ms, &settings.greeting[..]), (120_000, "Hi {{name}}, $USER"));
+}
+
+#[test]
+fn a_wrong_block_is_refused_by_its_field_and_line() {
+    let place = Place::new();
+    for (block, expected) in [
+        ("shop:\n  stpe: 1", "line 6: shop.stpe: unknown field `stpe`"),
+        ("shop: {step: many}", "line 5: shop.step: \"many\" is not a whole number"),
+        ("shop: {step: 2, step_max: 1}", "shop.step: is above step_max"),
+        ("shop: {token: (hidden)}", "shop.token: is a placeholder"),
+        ("shop: {}\nshop: {}", "duplicate key"),
+        ("namespaces: {}", "unknown field `namespaces`, expected one of cluster, shop, "),
+    ] {
+        let (code, said) = place.refusal(server(), block);
+        assert!(code == 78 && said.contains(expected), "{block}: {said}");
+    }
+}
+
+#[test]
+fn a_reload_applies_what_the_block_lists_and_nothing_else() {
+    let place = Place::new();
+    let node = place.start(server(), "shop: {step: 1, prices: {tea: 2}}");
+    let shop = node.handle::<Shop>();
+    let before = shop.settings::<Settings>();
+    node.reload().unwrap();
+    assert!(std::sync::Arc::ptr_eq(&before, &shop.settings()));
+    place.write("shop: {step: 7, prices: {milk: 3}}");
+    node.reload().unwrap();
+    let after = place.runtime.block_on(shop.settings_after(&before));
+    assert_eq!((after.step, &after.prices), (1, &[("milk".to_owned(), 3)].into()));
+    let shown = place.client().get("/v1/config").unwrap().json();
+    assert_eq!(shown["pending"][0]["field"], "shop.step");
+    assert_eq!(shown["fields"]["shop.prices.milk"]["origin"], "file");
+}
+
+#[test]
+fn a_reload_that_does_not_go_with_the_values_in_force_changes_nothing() {
+    let place = Place::new();
+    let node = place.start(server(), "shop: {step: 9}");
+    place.write("shop: {step: 1, step_max: 5}");
+    let said = node.reload().unwrap_err().to_string();
+    assert!(said.ends_with("only a restart changes: shop.step: is above step_max"), "{said}");
+    assert_eq!(node.handle::<Shop>().settings::<Settings>().step_max, None);
+}
+
+#[test]
+fn a_secret_is_shown_nowhere() {
+    let place = Place::new();
+    let (_, said) = place.refusal(server(), "shop:\n  token: first-secret\n  stpe: 1");
+    assert!(said.contains("stpe") && !said.contains("-secret"), "{said}");
+    let node = place.start(server(), "shop: {token: first-secret}");
+    place.write("shop: {token: other-secret}");
+    let mut client = place.client();
+    for answer in [client.post("/v1/config/reload", ""), client.get("/v1/config")] {
+        let body = answer.unwrap().body;
+        assert!(body.contains("shop.token") && !body.contains("-secret"), "{body}");
+    }
+    assert_eq!(node.handle::<Shop>().settings::<Settings>().token.as_deref(), Some("other-secret"));
+}
+
+#[test]
+fn a_block_cannot_take_the_name_of_another() {
+    #[derive(Default, Serialize, Deserialize)]
+    struct Ring {}
+    impl Section for Ring {
+        const NAME: &'static str = "ring";
+    }
+    let (code, said) = Place::new().refusal(server().section::<Ring>(), "");
+    assert!(code == 70 && said.ends_with("the configuration has a block ring already"), "{said}");
+}
