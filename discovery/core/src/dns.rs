@@ -147,7 +147,7 @@ impl Directory {
             if !stays {
                 out.push(Out::Fact(Fact::Lost(name.clone())));
             }
-            stays || planted!("forgotten-unseen")
+            planted!("forgotten-unseen", stays, true)
         });
     }
 

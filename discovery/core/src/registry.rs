@@ -139,8 +139,9 @@ impl Registry {
             In::Announced => self.is_announced = true,
             // Several requests may report the same lost lease.
             In::LeaseLost => {
-                if self.lease.take().is_some() && !planted!("lease-not-renewed") {
-                    self.is_announced = planted!("not-registered-again");
+                let had_lease = self.lease.take().is_some();
+                if planted!("lease-not-renewed", had_lease, false) {
+                    self.is_announced = planted!("not-registered-again", false, true);
                     ask(RegistryRequest::Grant, out);
                 }
             }
@@ -156,7 +157,7 @@ impl Registry {
     }
 
     fn connected(&self, out: &mut Outbox<Out>) {
-        if !(self.is_announced && planted!("watch-not-set-again")) {
+        if planted!("watch-not-set-again", true, !self.is_announced) {
             ask(RegistryRequest::Watch, out);
         }
         ask(RegistryRequest::List, out);
@@ -172,7 +173,7 @@ impl Registry {
     }
 
     fn listed(&mut self, revision: i64, entries: BTreeMap<String, Entry>, out: &mut Outbox<Out>) {
-        self.listed = revision + i64::from(planted!("watch-one-late"));
+        self.listed = planted!("watch-one-late", revision, revision + 1);
         let mut unread = InvalidEntries::default();
         let nodes = entries.iter().filter_map(|(name, entry)| {
             let node = self.read(name, entry, &mut unread, out)?;

@@ -363,7 +363,7 @@ impl Coordinator {
     fn stamp(&mut self, now: Now, partition: PartitionId) -> Version {
         let epoch =
             self.view.ring.as_ref().map(|ring| ring.layout_epoch(partition)).unwrap_or_default();
-        let epoch = if crate::planted!("stamped-without-a-layout") { Epoch::NONE } else { epoch };
+        let epoch = crate::planted!("stamped-without-a-layout", epoch, Epoch::NONE);
         Version { epoch, stamp: self.clock.tick(now.wall), node: self.node }
     }
 

@@ -62,7 +62,7 @@ pub struct Clock {
 impl Clock {
     /// A stamp later than every one given or observed before, and not before `wall`.
     pub fn tick(&mut self, wall: Wall) -> Stamp {
-        let next = if crate::planted!("same-stamp") { self.last } else { self.last.next() };
+        let next = crate::planted!("same-stamp", self.last.next(), self.last);
         self.last = Stamp::at(wall).max(next);
         if self.last.wall().0 >= wall.0.saturating_add(1_000) {
             reached(Mark::ClockFarBehind);

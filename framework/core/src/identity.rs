@@ -36,7 +36,7 @@ impl Identity {
         let (vote, run) = (kept.unwrap_or(fresh).vote, fresh.id);
         match kept {
             Some(PersistedIdentity { id, .. })
-                if has_records || crate::planted!("lost-disk-keeps-its-id") =>
+                if crate::planted!("lost-disk-keeps-its-id", has_records, true) =>
             {
                 Self { id, vote, run, has_records: true }
             }

@@ -309,7 +309,7 @@ impl Membership {
     fn link_down(&mut self, seat: Seat, out: &mut Outbox<Out>) {
         self.links.remove(&seat);
         let peer = self.peers.get_mut(&seat);
-        if let Some(peer) = peer.filter(|_| !crate::planted!("cut-off-is-alive")) {
+        if let Some(peer) = crate::planted!("cut-off-is-alive", peer, None) {
             peer.state = PeerState::Down;
         }
         self.forget(seat, out);
@@ -340,8 +340,8 @@ impl Membership {
                 || peer.round_trips.measured().has_moved_from(self.health.round_trip(seat));
             let stays = match peer.state {
                 PeerState::Leaving => true,
-                PeerState::Suspect => crate::planted!("suspect-for-ever"),
-                PeerState::Down => crate::planted!("dead-cannot-refute"),
+                PeerState::Suspect => crate::planted!("suspect-for-ever", false, true),
+                PeerState::Down => crate::planted!("dead-cannot-refute", false, true),
                 PeerState::Alive => true,
             };
             if !stays {

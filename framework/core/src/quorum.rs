@@ -323,9 +323,7 @@ impl Tally {
         if self.is_met() {
             return WriteState::Done;
         }
-        if let Some(one_proves) = self.one_proves
-            && !crate::planted!("unanimity-ignored")
-        {
+        if let Some(one_proves) = crate::planted!("unanimity-ignored", self.one_proves, None) {
             return self.unanimous_state(one_proves);
         }
         if !self.quorums.are_met(self.quorums.all().without(self.failed), 0) {

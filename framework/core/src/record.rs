@@ -112,7 +112,7 @@ impl<'a> RecordRef<'a> {
     /// The value, unless it is deleted or has expired at `wall`.
     #[must_use]
     pub fn live(&self, wall: Wall) -> Option<&'a [u8]> {
-        let is_expired = self.freshness.is_expired(wall) && !crate::planted!("expired-served");
+        let is_expired = crate::planted!("expired-served", self.freshness.is_expired(wall), false);
         if is_expired { None } else { self.value }
     }
 

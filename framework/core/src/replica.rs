@@ -317,7 +317,7 @@ impl ReplicaStore {
     }
 
     fn answer_if(&self, counts: bool, response: Response) -> Response {
-        if counts || crate::planted!("blank-counts") {
+        if crate::planted!("blank-counts", counts, true) {
             if !self.place.counts() {
                 reached(Mark::RecoveringCounts);
             }

@@ -119,7 +119,7 @@ impl Keyring {
     /// Whether one of the keys made this signature.
     pub(super) fn vouches(&self, bytes: &[u8], tag: &[u8]) -> bool {
         let is_by = |key: &Hmac<_>| key.clone().chain_update(bytes).verify_slice(tag).is_ok();
-        self.0.iter().any(is_by) || peer_ring_core::planted!("unsigned")
+        peer_ring_core::planted!("unsigned", self.0.iter().any(is_by), true)
     }
 }
 

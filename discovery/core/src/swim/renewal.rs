@@ -35,8 +35,11 @@ impl Renewal {
         let is_quarrel = self.renewed_at.is_some_and(|last| now.since(last) < GOOD_LIFE);
         self.pause = match is_quarrel {
             true => (self.pause * 2).clamp(PAUSE_MIN, PAUSE_MAX),
-            false if peer_ring_core::planted!("dead-for-ever") => Duration::from_secs(86_400),
-            false => Duration::ZERO,
+            false => peer_ring_core::planted!(
+                "dead-for-ever",
+                Duration::ZERO,
+                Duration::from_secs(86_400)
+            ),
         };
         self.at = Some(now + self.pause);
     }

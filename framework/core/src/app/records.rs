@@ -337,12 +337,12 @@ impl Records<'_> {
         let fence = self.marks.fence.version();
         let touched = match self.grant {
             Grant::Read => return self.overstep(),
-            _ if is_obsolete && !crate::planted!("touch-revives") => return,
+            _ if crate::planted!("touch-revives", is_obsolete, false) => return,
             _ if is_in_doubt && self.effects.may_be_merged => {
                 self.effects.is_early = true;
                 return;
             }
-            _ if held.version > version && !crate::planted!("touch-undoes-a-write") => return,
+            _ if crate::planted!("touch-undoes-a-write", held.version > version, false) => return,
             Grant::Write(by) if is_touched_since(by.stamp) => {
                 return self.meet(Version { stamp: held.touched, ..by });
             }
@@ -360,11 +360,11 @@ impl Records<'_> {
             | Grant::ExecuteAndReplicate(by)
             | Grant::Amend(by) => by.stamp,
         };
-        let version = if crate::planted!("touch-undoes-a-write") {
+        let version = crate::planted!(
+            "touch-undoes-a-write",
+            version,
             Version { stamp: touched, ..version.max(held.version) }
-        } else {
-            version
-        };
+        );
         let freshness = Freshness { version, touched, expires: until };
         let record = Record { freshness, value: Some(value.into()) };
         self.gather(Entry { key: table_key(self.app, key.as_ref()), record }, touched);
@@ -463,7 +463,8 @@ impl Records<'_> {
             self.effects.has_met_pending.set(true);
         }
         let held = self.table.read(scratch);
-        let held = held.filter(|it| it.value.is_some() || !crate::planted!("tombstone-is-nothing"));
+        let held =
+            crate::planted!("tombstone-is-nothing", held, held.filter(|it| it.value.is_some()));
         if self.wants_seen {
             let freshness = held.map_or(Freshness::NONE, |record| record.freshness);
             seen::note(&mut self.effects.seen.borrow_mut(), scratch, freshness);
@@ -508,7 +509,7 @@ impl Records<'_> {
             Grant::Read => return self.overstep(),
             Grant::Write(by) if is_newer(held, by) => return self.meet(held),
             Grant::Write(by) | Grant::WriteBehind(by)
-                if held < by && by < fence && !crate::planted!("fence-is-ignored") =>
+                if held < by && crate::planted!("fence-is-ignored", by < fence, false) =>
             {
                 reached(Mark::WriteFenced);
                 return self.meet(fence);
@@ -561,11 +562,11 @@ fn expiry(expires: Option<Wall>) -> u64 {
 }
 
 fn is_newer(held: Version, stamp: Version) -> bool {
-    if crate::planted!("ties-by-arrival") {
+    crate::planted!(
+        "ties-by-arrival",
+        held > stamp,
         (held.epoch, held.stamp) > (stamp.epoch, stamp.stamp)
-    } else {
-        held > stamp
-    }
+    )
 }
 
 #[cfg(test)]

@@ -97,7 +97,7 @@ impl Receipts {
                 Some(reply) => Seen::Replied(Bytes::copy_from_slice(reply)),
                 None => Seen::Ended,
             },
-            Err(_) if ticket.number < *floor && !crate::planted!("ended-change-runs") => {
+            Err(_) if crate::planted!("ended-change-runs", ticket.number < *floor, false) => {
                 Seen::Ended
             }
             Err(_) => Seen::Never,

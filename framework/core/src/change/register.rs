@@ -96,7 +96,8 @@ impl Register {
     }
 
     pub fn judge(&self, slot: Slot, previous: &Previous) -> Accepting {
-        let is_outbid = slot.ballot < self.promised && !crate::planted!("lower-ballot-accepted");
+        let is_outbid =
+            crate::planted!("lower-ballot-accepted", slot.ballot < self.promised, false);
         match previous {
             _ if is_outbid => Accepting::Outbid(self.promised),
             _ if slot == self.slot => Accepting::Again,

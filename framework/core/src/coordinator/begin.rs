@@ -145,11 +145,11 @@ impl Coordinator {
 /// # Errors
 /// There are too few replicas for a quorum.
 pub(super) fn lay_out(op: &mut Op, ring: &Ring) -> Result<(), Failure> {
-    let is_joint = op.plan.writes() || !crate::planted!("read-in-one-layout");
+    let is_joint = crate::planted!("read-in-one-layout", true, op.plan.writes());
     let Plan { n, need, .. } = op.plan;
     op.layout_epoch = ring.layout_epoch(op.partition);
     let altered = op.namespace.filter(|_| ring.is_altering()).and_then(|it| ring.altered(it));
-    let altered = altered.filter(|_| !crate::planted!("altered-with-the-old-quorum"));
+    let altered = crate::planted!("altered-with-the-old-quorum", altered, None);
     let then = altered.map_or((n, need), |future| {
         // A command that asks for more than its namespace does so among the targets too.
         let count = future.n.min(u8::try_from(ring.preference(op.partition).len()).unwrap_or(n));
@@ -181,7 +181,7 @@ pub(super) fn replicas_of(
     let targets = |(n, need): (u8, Need)| {
         Some((ring.targets(partition, n.min(ring.target_replicas()))?, need))
     };
-    let then = then.and_then(targets).filter(|_| !crate::planted!("old-layout-only"));
+    let then = crate::planted!("old-layout-only", then.and_then(targets), None);
     let Some((targets, target_need)) = then else {
         return Quorums::among(count, need);
     };

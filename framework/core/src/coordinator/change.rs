@@ -132,7 +132,7 @@ impl Coordinator {
         let generation = self.view.ring.as_ref().map_or(0, |ring| ring.partitioning().generation);
         let shard = if let ActorId::Shard(index) = self.actor { index } else { 0 };
         let place = u64::from(generation) << 24 | u64::from(shard) << 16 | u64::from(partition.0);
-        NodeId(self.node.0 ^ if crate::planted!("tickets-of-one-origin") { 0 } else { place })
+        NodeId(self.node.0 ^ crate::planted!("tickets-of-one-origin", place, 0))
     }
 
     /// Has an empty batch decided for a read that may have missed a change. The read then starts again.

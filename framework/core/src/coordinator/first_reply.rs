@@ -122,7 +122,7 @@ impl Coordinator {
     /// The reply of `op`, whose last attempt has replied `last`.
     #[inline]
     pub(super) fn with_first_reply(&mut self, op: &Op, last: Bytes) -> Result<Bytes, Failure> {
-        let first = op.first_reply.as_ref().filter(|_| !crate::planted!("leader-replies-alone"));
+        let first = crate::planted!("leader-replies-alone", op.first_reply.as_ref(), None);
         let Some(first) = first else {
             return Ok(last);
         };

@@ -279,7 +279,7 @@ impl Coordinator {
         next.tried.insert(next.to);
         next.open.insert(next.to);
         next.stamp = next.stamp.filter(|_| self.takes_stamps(to));
-        let stamp = next.stamp.filter(|_| !crate::planted!("forwarded-twice"));
+        let stamp = crate::planted!("forwarded-twice", next.stamp, None);
         let request = self.forward_request(now, op, next.to, stamp, None);
         out.push(Out::Send { to, id, request });
         op.enter(Stage::Forward(next));

@@ -91,13 +91,12 @@ impl Coordinator {
         let mut alone = tally;
         alone.agree(op.index_of(self.seat).expect("only an owner leads"));
         let is_confirmed = op.plan.kind == Kind::Primary
-            && !alone.is_met()
-            && !crate::planted!("read-by-the-deposed");
+            && crate::planted!("read-by-the-deposed", !alone.is_met(), false);
         let is_unkept = has_written && self.hears_of_own;
-        if !is_unkept || crate::planted!("own-copy-counts-unkept") {
+        if crate::planted!("own-copy-counts-unkept", !is_unkept, true) {
             tally = alone;
         }
-        if is_confirmed && !crate::planted!("read-not-sent-along") {
+        if crate::planted!("read-not-sent-along", is_confirmed, false) {
             records.extend(read);
         }
         if has_written || is_confirmed {

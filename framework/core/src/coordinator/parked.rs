@@ -185,7 +185,7 @@ impl Coordinator {
         if op.deadline <= now.tick {
             return self.time_out(&op, out);
         }
-        if op.is_sloppy || crate::planted!("chooses-the-next-stamp-itself") {
+        if crate::planted!("chooses-the-next-stamp-itself", op.is_sloppy, true) {
             op.given = None;
         }
         if let (Client::Caller(_), Some(_)) = (op.client, op.given) {

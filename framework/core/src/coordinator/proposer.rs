@@ -339,7 +339,7 @@ impl Proposer {
                 });
                 self.has_failed = true;
                 cx.out.push(Out::Prepared);
-                match undecided.filter(|_| !crate::planted!("undecided-is-not-finished")) {
+                match crate::planted!("undecided-is-not-finished", undecided, None) {
                     Some(batch) => {
                         reached(Mark::UndecidedFinished);
                         self.propose(batch, cx);
@@ -456,9 +456,13 @@ impl Proposer {
 
 /// Keeps the register with the higher slot, or the one that knows this slot to be decided.
 fn keep_higher(highest: &mut Snapshot, other: Snapshot) {
-    let rank = |it: &Snapshot| match crate::planted!("slots-without-their-ballot") {
-        true => (Slot { ballot: Ballot::default(), ..it.slot }, it.undecided.is_none()),
-        false => (it.slot, it.undecided.is_none()),
+    let rank = |it: &Snapshot| {
+        let slot = crate::planted!(
+            "slots-without-their-ballot",
+            it.slot,
+            Slot { ballot: Ballot::default(), ..it.slot }
+        );
+        (slot, it.undecided.is_none())
     };
     let latest = highest.decided.latest.max(other.decided.latest);
     if rank(&other) > rank(highest) {

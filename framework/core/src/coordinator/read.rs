@@ -40,7 +40,7 @@ impl Coordinator {
         for index in op.full.within(op.quorums.all()).iter() {
             let mut without = read.tally;
             without.fail(index);
-            if !without.is_out_of_reach() && !crate::planted!("full-is-asked-again") {
+            if crate::planted!("full-is-asked-again", !without.is_out_of_reach(), false) {
                 read.tally = without;
                 read.asked.push((index, now.tick));
             }
@@ -112,7 +112,7 @@ impl Coordinator {
 
     /// When the slowest of the replicas that were asked is late; `None` when there is no spare.
     fn late_at(&self, now: Now, op: &Op, read: &Read) -> Option<Instant> {
-        if read.asked.len() == op.replicas.len() || crate::planted!("no-spare-is-asked") {
+        if crate::planted!("no-spare-is-asked", read.asked.len() == op.replicas.len(), true) {
             return None;
         }
         let open = read.asked.iter().filter(|(index, _)| read.tally.is_open(*index));
@@ -168,7 +168,7 @@ impl Coordinator {
         self.sample(seat, now.tick.since(asked_at));
         read.answers.push(ReplicaAnswer { replica: index, reply, seen });
         read.votes.push(vote);
-        if !read.tally.is_met() && !crate::planted!("first-answer-read") {
+        if crate::planted!("first-answer-read", !read.tally.is_met(), false) {
             return Verdict::Wait;
         }
         // After a rollback there may be too few acceptors to decide anything. No namespace is agreed then.
@@ -231,7 +231,7 @@ impl Coordinator {
         if stale.is_empty() && switched_on(Mark::RepairForNothing) {
             stale = needless(answers);
         }
-        if stale.is_empty() || crate::planted!("no-write-back") {
+        if crate::planted!("no-write-back", stale.is_empty(), true) {
             return Verdict::End(Ok(reply));
         }
         let behind: Replicas = stale.iter().map(|stale| stale.replica).collect();
@@ -274,8 +274,9 @@ impl Coordinator {
         op.plan.reconcile == Reconcile::App
             && op.namespace.is_some_and(is_agreed)
             && op.quorums.reach_majority()
-            && answers.windows(2).any(|pair| pair[0].reply != pair[1].reply)
-            && !crate::planted!("listings-are-merged")
+            && answers.windows(2).any(|pair| {
+                crate::planted!("listings-are-merged", pair[0].reply != pair[1].reply, false)
+            })
     }
 }
 

@@ -81,7 +81,7 @@ impl Coordinator {
                 repair.applying = repair.applying.without(Replicas::only(index));
                 repair.tally.agree(index);
                 let is_done = repair.applying.count() == 0 || repair.tally.is_met();
-                if is_done || crate::planted!("repaired-by-one") {
+                if crate::planted!("repaired-by-one", is_done, true) {
                     return match repair.reply.take() {
                         Some(reply) => Verdict::End(Ok(reply)),
                         None => {
@@ -225,7 +225,7 @@ pub(super) fn stale_replicas(answers: &[ReplicaAnswer]) -> Vec<Stale> {
         for (key, freshness) in entries {
             let best = newest.entry(key).or_insert((*freshness, *replica));
             if *freshness > best.0 {
-                let source = if crate::planted!("repair-older") { best.1 } else { *replica };
+                let source = crate::planted!("repair-older", *replica, best.1);
                 *best = (*freshness, source);
             }
         }

@@ -41,7 +41,7 @@ impl Coordinator {
     /// Gives `op` the plan that it has under `ring`. Returns whether it now runs in another way.
     #[inline]
     pub(super) fn plan_anew(&mut self, op: &mut Op, ring: &Ring) -> bool {
-        if !self.has_old_plan(op) || crate::planted!("old-plan-is-kept") {
+        if crate::planted!("old-plan-is-kept", !self.has_old_plan(op), true) {
             return false;
         }
         op.defined_at = ring.defined_at();

@@ -78,7 +78,7 @@ impl Coordinator {
             return;
         };
         waiting[at].silent.retain(|silent| *silent != seat);
-        if !waiting[at].silent.is_empty() && !crate::planted!("retired-too-early") {
+        if crate::planted!("retired-too-early", !waiting[at].silent.is_empty(), false) {
             return;
         }
         let Successor { partition, layout_epoch, replicas, tombstones, .. } =

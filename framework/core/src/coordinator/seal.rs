@@ -50,7 +50,7 @@ impl Sealed {
 impl Coordinator {
     /// Whether a write may be stamped under the layout of `op`.
     pub(super) fn is_sealed(&self, op: &Op) -> bool {
-        !overlaps(op) || self.sealed.has(op) || crate::planted!("written-unsealed")
+        !overlaps(op) || crate::planted!("written-unsealed", self.sealed.has(op), true)
     }
 
     /// Asks the owners whether they know the layout.

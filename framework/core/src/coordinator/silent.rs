@@ -57,7 +57,7 @@ impl Coordinator {
 
     /// Sets when a command proceeds without its pending responses, if it can.
     pub(super) fn bound_silence(&mut self, now: Now, id: RequestId, op: &mut Op) {
-        if op.goes_on_at.is_some() || crate::planted!("waits-for-the-silent") {
+        if crate::planted!("waits-for-the-silent", op.goes_on_at.is_some(), true) {
             return;
         }
         let can_go_on = self.can_go_on(op);

@@ -39,7 +39,7 @@ impl Coordinator {
         plan.kind == Kind::Write
             && plan.need != Need::All
             && matches!(client, Client::Caller(_))
-            && (is_allowed() || crate::planted!("hint-counted-as-strict"))
+            && crate::planted!("hint-counted-as-strict", is_allowed(), true)
     }
 
     /// Whether `seat` is this node's, or that of a peer that answers probes.

@@ -43,7 +43,7 @@ impl Coordinator {
         stamp: Option<Version>,
         out: &mut Outbox<Out>,
     ) {
-        let probe = (op.is_clocked && !crate::planted!("clocks-are-not-asked"))
+        let probe = crate::planted!("clocks-are-not-asked", op.is_clocked, false)
             .then_some(Version { epoch: op.layout_epoch, stamp: Stamp::PROBE, node: self.node });
         let stamp = stamp.or(probe).unwrap_or_else(|| self.stamp_of(now, &op));
         if op.quorums.are_two() {

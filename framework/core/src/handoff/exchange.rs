@@ -169,7 +169,7 @@ impl Exchange {
 
     fn begin_round(&mut self, now: Now, out: &mut Outbox<Out>) {
         let every = self.settings.exchange_every;
-        self.round_at = Some(now.tick + every).filter(|_| !crate::planted!("one-round-is-all"));
+        self.round_at = crate::planted!("one-round-is-all", Some(now.tick + every), None);
         for pull in self.pulls.values_mut() {
             pull.wanted.get_or_insert(Cause::Routine);
             // Rounds are the only check, so this must not wait for the end of the second one.

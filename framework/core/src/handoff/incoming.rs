@@ -138,7 +138,7 @@ impl IncomingHandoff {
 
     /// Notes that owners persist changes. From now on no silent owner is taken for lost.
     pub fn expect_owners(&mut self) {
-        self.expects_owners = !crate::planted!("goes-on-without-a-late-owner");
+        self.expects_owners = crate::planted!("goes-on-without-a-late-owner", true, false);
     }
 
     /// The number of page requests in flight.
@@ -186,9 +186,8 @@ impl IncomingHandoff {
             .retain(|partition| works[&partition].layout_epoch == ring.layout_epoch(partition));
         self.outdated.extend(dropped);
         for (&partition, work) in &mut self.works {
-            if work.layout_epoch != ring.layout_epoch(partition)
-                && !crate::planted!("old-copies-count")
-            {
+            let is_outdated = work.layout_epoch != ring.layout_epoch(partition);
+            if crate::planted!("old-copies-count", is_outdated, false) {
                 let (seat, known) = (self.seat, self.known);
                 *work = Work::new(now.tick, partition, seat, &ring, known, Some(work));
             }

@@ -159,7 +159,7 @@ impl OutgoingHandoff {
         let Some(delivery) = self.deliveries.get_mut(&partition).filter(|it| !it.stays) else {
             return self.set_orphaned(now, partition, true, out);
         };
-        if !crate::planted!("hint-during-handoff") && delivery.miss_all() {
+        if crate::planted!("hint-during-handoff", delivery.miss_all(), false) {
             self.begin(now, partition, out);
         }
     }
@@ -263,7 +263,7 @@ impl OutgoingHandoff {
                 });
             }
             Response::Lacking { keys }
-                if !keys.is_empty() && !crate::planted!("offered-is-given") =>
+                if crate::planted!("offered-is-given", !keys.is_empty(), false) =>
             {
                 reached(Mark::DrainOffered);
                 self.go_on(now, id, out, |_| TransferRequest::Give { keys });

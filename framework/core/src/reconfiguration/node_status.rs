@@ -100,8 +100,7 @@ impl NodeStatus {
                 != (earlier.memory.max.is_some(), &earlier.slow)
             || self.has_too_many_tombstones != earlier.has_too_many_tombstones
             || self.is_lagging != earlier.is_lagging
-            || self.member != *member
-            || crate::planted!("says-the-same-again")
+            || crate::planted!("says-the-same-again", self.member != *member, true)
     }
 }
 

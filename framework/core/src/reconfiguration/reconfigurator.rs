@@ -382,18 +382,19 @@ impl Reconfigurator {
         let ring = self.ring().filter(|ring| !ring.is_lapsed(self.seat));
         let named = ring.and_then(|ring| ring.member(self.seat)).map(|member| member.id);
         // A node that is given up hands no record over until a ring names it. So it joins before it leaves.
-        let must_join = self.doubts().is_given_up && !crate::planted!("the-given-up-never-leave");
+        let must_join =
+            crate::planted!("the-given-up-never-leave", self.doubts().is_given_up, false);
         let leaves = self.is_sidecar() || self.is_leaving && !must_join;
         let own = self.known.own_mut();
         own.wants = if leaves { Wants::Leave } else { Wants::Stay };
         own.cluster = cluster;
         // The next ring may name this node again. Replicas that skipped this one would take themselves for owners throughout.
         let must_see = named != Some(own.member.id) && own.epoch != Epoch::NONE;
-        if is_known || !must_see || crate::planted!("named-again-unnoticed") {
+        if is_known || crate::planted!("named-again-unnoticed", !must_see, true) {
             own.epoch = epoch;
         }
         // Assume nothing about a shard that has not reported yet.
-        let is_said = is_known || crate::planted!("settles-before-shards-say");
+        let is_said = crate::planted!("settles-before-shards-say", is_known, true);
         own.pending = if is_said { pending } else { pending.max(1) };
         own.strays = if is_known { strays } else { strays.max(1) };
         own.bytes = bytes;

@@ -244,8 +244,9 @@ impl Trust {
     /// Whether no records may pass between this node and `peer`.
     #[inline]
     pub fn excludes(&self, peer: Seat) -> bool {
-        (self.verdict == Verdict::RolledBack || self.doubts.unheard.contains_key(&peer.0))
-            && !crate::planted!("fork-is-copied")
+        let is_doubted =
+            self.verdict == Verdict::RolledBack || self.doubts.unheard.contains_key(&peer.0);
+        crate::planted!("fork-is-copied", is_doubted, false)
     }
 }
 

@@ -74,7 +74,7 @@ impl Acceptor {
         let Some(Register { slot, horizon, .. }) = self.registers.get(n) else {
             return ReadVote::default();
         };
-        let is_undecided = is_undecided && !crate::planted!("read-ignores-undecided");
+        let is_undecided = crate::planted!("read-ignores-undecided", is_undecided, false);
         ReadVote { slot: *slot, horizon: *horizon, is_undecided }
     }
 
@@ -124,7 +124,7 @@ impl ReplicaStore {
         out: &mut Outbox<Out>,
     ) -> Result<(), Refusal> {
         self.place.check(epoch)?;
-        if !self.place.counts() && !crate::planted!("acceptor-counts-before-it-has-state") {
+        if crate::planted!("acceptor-counts-before-it-has-state", !self.place.counts(), false) {
             reached(Mark::RecoveringAsked);
             return Err(Refusal::Recovering);
         }
@@ -210,7 +210,7 @@ impl ReplicaStore {
         }
         // All that earlier ballots decided is now in the tables of a majority, to be copied from there.
         let leads_anew = from == Origin::Here && slot.is_first() && !self.place.is_paused();
-        if leads_anew && !crate::planted!("proposer-trusts-old-copy") {
+        if crate::planted!("proposer-trusts-old-copy", leads_anew, false) {
             self.place.lead_anew(n);
             out.push(Out::CopyAnew);
             out.push(Out::Wants(self.place.wants()));
@@ -305,7 +305,7 @@ impl ReplicaStore {
         out: &mut Outbox<Out>,
     ) -> Result<(), Refusal> {
         let is_needed = self.place.is_among(n) && !self.place.is_settled_for(n);
-        if !is_needed || crate::planted!("acceptors-replaced-by-empty-ones") {
+        if crate::planted!("acceptors-replaced-by-empty-ones", !is_needed, true) {
             return Ok(());
         }
         theirs.undecided.iter().try_for_each(|it| changes::check_credible(&it.writes))?;
@@ -316,8 +316,7 @@ impl ReplicaStore {
                 self.note_copied_acceptance();
             }
             self.apply(now, n, &theirs.decided)?;
-            let slot =
-                if crate::planted!("repair-copies-value-not-ballot") { own } else { theirs.slot };
+            let slot = crate::planted!("repair-copies-value-not-ballot", theirs.slot, own);
             self.acceptor.change(n).accept(slot, theirs.undecided.clone());
             self.review_doubt();
         } else {
@@ -331,9 +330,8 @@ impl ReplicaStore {
             self.note_copied_batch(n, batch);
             self.apply(now, n, batch)?;
         }
-        if theirs.slot == own && theirs.undecided.is_none()
-            || crate::planted!("copied-acceptance-counts")
-        {
+        let is_known_decided = theirs.slot == own && theirs.undecided.is_none();
+        if crate::planted!("copied-acceptance-counts", is_known_decided, true) {
             self.apply_undecided(now, n, out);
         }
         let is_heir = self.is_recovering_heir();

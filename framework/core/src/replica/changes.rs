@@ -58,7 +58,7 @@ impl ReplicaStore {
             .table
             .get(key)
             .is_some_and(|held| held.cached().is_none() && held.freshness == record.freshness);
-        if is_wanted || crate::planted!("loaded-replaces-newer") {
+        if crate::planted!("loaded-replaces-newer", is_wanted, true) {
             self.table.put(key, record);
         } else {
             reached(Mark::LoadOutdated);

@@ -32,7 +32,7 @@ impl ReplicaStore {
         let own = &mut self.checkpointer.provenance.checked_fence;
         if fence > *own {
             *own = fence;
-            self.acceptor.is_dirty |= !crate::planted!("checked-fence-is-not-kept");
+            self.acceptor.is_dirty |= crate::planted!("checked-fence-is-not-kept", true, false);
         }
     }
 
@@ -40,7 +40,7 @@ impl ReplicaStore {
     #[inline]
     pub(super) fn checked_above(&self, version: Version) -> Option<Version> {
         let fence = self.checkpointer.provenance.checked_fence;
-        (fence.is_above(version) && !crate::planted!("fence-is-ignored")).then(|| fence.version())
+        crate::planted!("fence-is-ignored", fence.is_above(version), false).then(|| fence.version())
     }
 
     /// The same for the `records` of a write that another owner has led. A touch keeps the version of an older write.

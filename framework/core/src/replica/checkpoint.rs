@@ -448,9 +448,8 @@ impl ReplicaStore {
 
     /// Only pulls show that a replica is whole again, so there are no checkpoints without the exchange.
     pub(super) fn keeps_checkpoints(&self) -> bool {
-        self.collector.is_on()
+        crate::planted!("no-checkpoint-is-kept", self.collector.is_on(), false)
             && self.place.ring().is_some_and(|ring| ring.has_generations())
-            && !crate::planted!("no-checkpoint-is-kept")
     }
 
     /// Begins a checkpoint, unless there is one. Pulls that have begun prove `most` at best.
@@ -508,8 +507,8 @@ impl ReplicaStore {
         self.checkpointer.has_gap &= !self.meet_every_majority(&self.checkpointer.covered);
         let Checkpointer { has_gap, ahead, ref quiet, .. } = self.checkpointer;
         let is_quiet = || self.is_settled() && self.meet_every_majority(quiet);
-        !has_gap && (ahead <= self.applied() || is_quiet())
-            || crate::planted!("checkpoint-ends-at-once")
+        let is_whole = !has_gap && (ahead <= self.applied() || is_quiet());
+        crate::planted!("checkpoint-ends-at-once", is_whole, true)
     }
 
     /// Whether no batch is undecided here.

@@ -23,10 +23,11 @@ impl ReplicaStore {
             let is_in_use = ring.is_some_and(|ring| ring.register(*n) == *n);
             let decided = slot.number.saturating_sub(undecided.is_some().into());
             let is_closed = slot.ballot.epoch() == self.place.layout_epoch() && decided >= 2;
-            is_in_use && *slot != Slot::default() && !is_closed
+            is_in_use
+                && *slot != Slot::default()
+                && crate::planted!("registers-stay-open", !is_closed, false)
         };
-        let registers = self.acceptor.registers.0.iter().filter(is_open);
-        registers.filter(|_| !crate::planted!("registers-stay-open")).map(|register| register.n)
+        self.acceptor.registers.0.iter().filter(is_open).map(|register| register.n)
     }
 
     /// Begins to close the registers, if its new layout is paused.
@@ -56,7 +57,7 @@ impl ReplicaStore {
         else {
             return;
         };
-        if next != n && self.place.is_among(next) && !crate::planted!("receipts-stay-behind") {
+        if next != n && crate::planted!("receipts-stay-behind", self.place.is_among(next), false) {
             let register = self.acceptor.registers.entry(n).bequest();
             self.acceptor.registers.entry(next).inherit(now.tick, &register);
         }

@@ -355,7 +355,7 @@ impl ReplicaStore {
             self.is_below(key, record.freshness, fence)
                 && !self.table.get(key).is_some_and(|held| is_harmless(held, record.freshness))
         };
-        batch.writes.iter().any(is_late) && !crate::planted!("touch-revives")
+        crate::planted!("touch-revives", batch.writes.iter().any(is_late), false)
     }
 
     /// Records from `sender` below this are ignored if the table has no record of their key.

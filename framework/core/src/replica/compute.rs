@@ -108,10 +108,11 @@ impl ReplicaStore {
         computed: &mut Computed,
         out: &mut Outbox<Out>,
     ) -> Result<(Bytes, u64), Skipped> {
-        let is_complete = self.place.leads(n) || crate::planted!("proposer-skips-the-check");
-        let grant = match *is_mixed && !is_plain {
-            true if !crate::planted!("mixed-change-takes-a-version") => Grant::Amend(version),
-            true | false => Grant::ExecuteAndReplicate(version),
+        let is_complete = crate::planted!("proposer-skips-the-check", self.place.leads(n), true);
+        let amends = crate::planted!("mixed-change-takes-a-version", *is_mixed && !is_plain, false);
+        let grant = match amends {
+            true => Grant::Amend(version),
+            false => Grant::ExecuteAndReplicate(version),
         };
         let wants_seen = *is_mixed || !is_complete;
         let run = Run { app: *app, command, grant, wants_seen, pending: &computed.writes };

@@ -20,7 +20,7 @@ impl ReplicaStore {
     /// The watermarks for its pages. The fence of a recovering replica is only one below which it has all deletes.
     pub(super) fn page_marks(&self) -> Watermarks {
         let marks = self.collector.marks;
-        match self.place.has_caught_up() || crate::planted!("heir-vouches-by-hearsay") {
+        match crate::planted!("heir-vouches-by-hearsay", self.place.has_caught_up(), true) {
             true => marks,
             false => Watermarks { fence: self.provenance().deleted_below, ..marks },
         }
@@ -77,15 +77,19 @@ impl ReplicaStore {
         self.note_repair(records);
         if let Some(theirs) = &source.marks {
             self.learn(now, theirs.marks, out);
-            if !theirs.is_same || crate::planted!("same-page-is-empty") {
+            if crate::planted!("same-page-is-empty", !theirs.is_same, true) {
                 self.remove_obsolete(records, source, theirs.marks);
             }
             if source.upto.is_none() {
                 self.collector.copied = self.collector.copied.max(theirs.marks.complete);
             }
         }
-        let is_early = crate::planted!("watermark-before-the-pages");
-        self.merge(records, if is_early { self.collector.marks.collected } else { Watermark::NONE })
+        let ignored_below = crate::planted!(
+            "watermark-before-the-pages",
+            Watermark::NONE,
+            self.collector.marks.collected
+        );
+        self.merge(records, ignored_below)
     }
 
     /// Adopts the registers in a page. An heir takes no votes from a source that is not current.
@@ -185,7 +189,7 @@ impl ReplicaStore {
             ControlFlow::Continue(())
         });
         self.note_removal(&obsolete);
-        for key in obsolete.into_iter().filter(|_| !crate::planted!("leftovers-stay")) {
+        for key in crate::planted!("leftovers-stay", obsolete, Vec::new()) {
             reached(Mark::ObsoleteRemoved);
             self.remove(key);
         }

@@ -17,7 +17,9 @@ impl ReplicaStore {
         let has_news = before.map_or(is_outsider, |it| it.defined_at() != ring.defined_at());
         // An outsider also removes the records of a namespace whose drop is under way.
         let has_news = has_news && (is_outsider || !ring.lineage().dropped.is_empty());
-        if !has_news || self.place.is_filled() || crate::planted!("dropped-keys-are-handed-over") {
+        if crate::planted!("dropped-keys-are-handed-over", !has_news, true)
+            || self.place.is_filled()
+        {
             return;
         }
         // A mixed change may write a new key under an old version. Only an outsider can do without such a record.

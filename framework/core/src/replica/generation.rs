@@ -67,7 +67,7 @@ impl ReplicaStore {
         let was_awaited = ring.absent_at(self.seat) <= before.map_or(own, Ring::epoch);
         let is_heir = owners.contains(&self.seat) && has_its_seat && was_awaited;
         let loss = match self.provenance().checkpoint {
-            _ if !is_heir && !crate::planted!("earlier-generation-is-merged") => {
+            _ if crate::planted!("earlier-generation-is-merged", !is_heir, false) => {
                 Some(Loss::Superseded(self.forget_all(true)))
             }
             Checkpoint::Upto(stamp) => {
@@ -241,7 +241,7 @@ impl ReplicaStore {
         self.place.ring().filter(|_| is_forked).is_some_and(|ring| {
             let targets = ring.targets(self.partition, ring.target_replicas());
             let targets =
-                targets.filter(|_| crate::planted!("owners-yield-to-a-target")).unwrap_or_default();
+                crate::planted!("owners-yield-to-a-target", None, targets).unwrap_or_default();
             let mut all = ring.owners(self.partition, ring.replicas()).iter().chain(targets);
             all.any(|it| *it != self.seat && !fork.shared_with.contains(&it.0))
         })

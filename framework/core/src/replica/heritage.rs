@@ -160,8 +160,7 @@ impl ReplicaStore {
     /// may copy them at once.
     pub(super) fn follow_merge(&mut self, out: &mut Outbox<Out>) {
         let predates = self.provenance().predates_merge
-            && self.may_hold_obsolete()
-            && !crate::planted!("leftovers-outlive-a-merge");
+            && crate::planted!("leftovers-outlive-a-merge", self.may_hold_obsolete(), false);
         self.set_predates_merge(predates);
         if predates
             && self.place.wants().recover

@@ -70,8 +70,9 @@ impl ReplicaStore {
     }
 
     fn is_hintable(&self, execute: &Execute) -> bool {
-        self.hints.window.is_some() && self.apps.is_sloppy(execute.app, &execute.command)
-            || crate::planted!("hint-counted-as-strict")
+        let is_hintable =
+            self.hints.window.is_some() && self.apps.is_sloppy(execute.app, &execute.command);
+        crate::planted!("hint-counted-as-strict", is_hintable, true)
     }
 
     fn store_hint(
@@ -112,7 +113,7 @@ impl ReplicaStore {
     }
 
     fn answer_poll(&mut self, fence: Watermark) -> Response {
-        if self.is_orphaned() && !crate::planted!("fence-passes-hints") {
+        if crate::planted!("fence-passes-hints", self.is_orphaned(), false) {
             reached(Mark::HintHoldsFence);
             return Response::Refused(Refusal::Overloaded);
         }

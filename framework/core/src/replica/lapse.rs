@@ -55,15 +55,15 @@ impl ReplicaStore {
         let (Some(ring), Some((app, Some(namespace)))) =
             (self.place.ring(), self.apps.origin_of(key))
         else {
-            return crate::planted!("plain-records-do-not-wait");
+            return crate::planted!("plain-records-do-not-wait", false, true);
         };
         let has_all_owners = |n: u8| ring.register(n) == ring.register(REPLICAS_MAX);
         let has_all_owners = match ring.count_of(namespace) {
             UNDEFINED => app.replica_counts().into_iter().all(has_all_owners),
             n => has_all_owners(n),
         };
-        ring.agreed().contains(namespace) && has_all_owners
-            || crate::planted!("plain-records-do-not-wait")
+        let is_agreed_by_all = ring.agreed().contains(namespace) && has_all_owners;
+        crate::planted!("plain-records-do-not-wait", is_agreed_by_all, true)
     }
 
     /// Whether its layout leaves a lapsed member out of the pulls, or out of the poll for hints.

@@ -113,7 +113,7 @@ impl ReplicaPlace {
         if self.retains() {
             return PersistedPlace { caught_up: self.retained, ..PersistedPlace::default() };
         }
-        let is_early = crate::planted!("complete-before-it-is") && self.wants().recover;
+        let is_early = crate::planted!("complete-before-it-is", false, self.wants().recover);
         let caught_up = if is_early { ReplicaCounts::ALL } else { self.caught_up };
         PersistedPlace {
             is_owner: matches!(self.role, Role::Owner { .. }),
@@ -150,7 +150,7 @@ impl ReplicaPlace {
             Role::Outsider | Role::Unnamed if stays_whole => ReplicaCounts::ALL,
             Role::Outsider | Role::Unnamed => ReplicaCounts::NONE,
         };
-        let kept = if crate::planted!("trusted-at-once") { ReplicaCounts::ALL } else { kept };
+        let kept = crate::planted!("trusted-at-once", kept, ReplicaCounts::ALL);
         let is_owner = matches!(self.role, Role::Owner { .. });
         self.retained = match self.is_on_owners_seat() {
             true if is_owner => self.retained.without(not_its),
@@ -209,8 +209,8 @@ impl ReplicaPlace {
         let targets = ring.targets(self.partition, ring.target_replicas());
         let is_target = targets.is_some_and(|targets| targets.contains(&self.seat));
         let named = ring.member(self.seat).is_some_and(|member| member.id == self.node);
-        let has_lapsed = ring.is_lapsed(self.seat) && !crate::planted!("the-lapsed-count");
-        let is_named = named && !has_lapsed || crate::planted!("trusted-at-once");
+        let has_lapsed = crate::planted!("the-lapsed-count", ring.is_lapsed(self.seat), false);
+        let is_named = crate::planted!("trusted-at-once", named && !has_lapsed, true);
         match owners.contains(&self.seat) {
             false if !is_target => Role::Outsider,
             _ if !is_named => Role::Unnamed,
@@ -314,7 +314,7 @@ impl ReplicaPlace {
     /// are from earlier layouts. This does not hold if its disk lost only this partition, because
     /// the node then keeps its identity.
     pub fn counts_for(&self, epoch: Epoch) -> bool {
-        let is_new = !self.is_restored || crate::planted!("lost-partition-counts");
+        let is_new = crate::planted!("lost-partition-counts", !self.is_restored, true);
         let is_of_this_layout = epoch == self.layout_epoch() && is_new;
         self.counts() || self.role != Role::Unnamed && is_of_this_layout
     }
@@ -503,7 +503,7 @@ impl ReplicaPlace {
         if !self.counts() {
             return Err(Refusal::Recovering);
         }
-        if !as_primary || self.leads.contains(n) || crate::planted!("leads-at-once") {
+        if !as_primary || crate::planted!("leads-at-once", self.leads.contains(n), true) {
             return Ok(());
         }
         if !self.to_lead.contains(n) {

@@ -20,7 +20,7 @@ impl ReplicaStore {
     ///
     /// They cannot just be removed: another replica may hold an older value that does not expire.
     pub fn sweep(&mut self, now: Now, budget: &mut usize) {
-        let early = Duration::from_secs(if crate::planted!("swept-too-early") { 2 } else { 0 });
+        let early = Duration::from_secs(crate::planted!("swept-too-early", 0, 2));
         for (key, freshness) in self.table.take_expired(now.wall.after(early), budget) {
             reached(Mark::Swept);
             self.expired += 1;

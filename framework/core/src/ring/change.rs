@@ -396,8 +396,11 @@ impl Ring {
         self.owners(partition, self.replicas()) != owners
             || self.targets(partition, self.target_replicas()) != targets
             || !(1..=n).all(is_primary_same)
-            || !crate::planted!("same-layout-for-another-node")
-                && changed.iter().any(|seat| next.has_replica(partition, *seat))
+            || crate::planted!(
+                "same-layout-for-another-node",
+                changed.iter().any(|seat| next.has_replica(partition, *seat)),
+                false
+            )
     }
 }
 
@@ -412,7 +415,7 @@ impl Parts {
 /// Whether `member` may be added to `voters`. It must be neither joining nor leaving.
 fn may_vote_again(voters: &[Seat], member: &Member) -> bool {
     let is_settled = member.tenure == Tenure::Member;
-    let has_room = voters.len() < VOTERS_MAX || crate::planted!("one-vote-too-many");
+    let has_room = crate::planted!("one-vote-too-many", voters.len() < VOTERS_MAX, true);
     is_settled && has_room && !voters.contains(&member.seat())
 }
 

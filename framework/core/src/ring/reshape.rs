@@ -72,7 +72,7 @@ impl Ring {
         let is_removed = to.is_none() && all.contains_key(name);
         match (all.get(name), to) {
             (Some(from), Some(definition))
-                if is_moved(from, &definition) && !crate::planted!("altered-at-once") =>
+                if crate::planted!("altered-at-once", is_moved(from, &definition), false) =>
             {
                 let name = name.to_owned();
                 parts.shape.goal = Some(Goal::Namespace { name, definition, is_agreed });
@@ -194,8 +194,8 @@ impl Ring {
         let (own, next) = (self.partitions(), self.next_count(to));
         let owners = |partition| self.parts.layout.owners(partition);
         let first_of = |partition| own.of(next.start(next.of(own.start(partition))));
-        own.iter().all(|partition| owners(partition) == owners(first_of(partition)))
-            || crate::planted!("merged-where-they-lie")
+        let is_aligned = |partition| owners(partition) == owners(first_of(partition));
+        crate::planted!("merged-where-they-lie", own.iter().all(is_aligned), true)
     }
 
     /// Moves each partition to where the strategy puts it as a part of one of `to`.

@@ -234,8 +234,10 @@ impl Records<'_> {
         };
         let is_free = |index: &u8| {
             let held = held.iter().find(|it| it.dot.place() == (by.epoch, by.node, *index));
-            held.is_none_or(|it| it.value.is_none() || replaces.covers(it.dot))
-                || crate::planted!("own-sibling-is-overwritten")
+            held.is_none_or(|it| {
+                it.value.is_none()
+                    || crate::planted!("own-sibling-is-overwritten", replaces.covers(it.dot), true)
+            })
         };
         let index = (0..PLAIN).find(is_free).ok_or(SiblingsUnchanged::TooMany)?;
         let mut dot = Dot { version: by, index };
@@ -295,7 +297,8 @@ impl Records<'_> {
         let obsolete = self.marks.lag.limit(self.marks.obsolete_below());
         replaced.0.retain(|dot| {
             let is_held = held.iter().any(|it| it.dot.place() == dot.place());
-            is_held || !(obsolete.is_above(dot.version) || crate::planted!("unheld-is-forgotten"))
+            is_held
+                || crate::planted!("unheld-is-forgotten", !obsolete.is_above(dot.version), false)
         });
         replaced.0.iter().for_each(|dot| self.write_after(dot.version.stamp));
         Ok(replaced)

@@ -187,7 +187,7 @@ impl Proposer {
         check.reads.retain(|(key, _)| !self.checked.contains(key));
         let expired = self.taken.iter().map(|taken| taken.expired).max().unwrap_or(Wall(0));
         let relies_on_clock =
-            expired != Wall(0) && !crate::planted!("lock-expires-by-a-fast-clock");
+            crate::planted!("lock-expires-by-a-fast-clock", expired != Wall(0), false);
         if check.reads.is_empty() && check.bases.is_empty() && !relies_on_clock {
             return self.propose_taken(writes, latest, cx);
         }
@@ -205,7 +205,7 @@ impl Proposer {
             self.checked.extend(check.reads.iter().map(|(key, _)| key.clone()));
         }
         let is_early = |taken: &mut Taken| {
-            taken.expired > found.wall && !crate::planted!("lock-expires-by-a-fast-clock")
+            crate::planted!("lock-expires-by-a-fast-clock", taken.expired > found.wall, false)
         };
         let count = self.taken.len();
         for Taken { waiting, .. } in self.taken.extract_if(.., is_early) {
@@ -233,7 +233,7 @@ impl Proposer {
         if receipts.is_empty() {
             return self.propose_unless_empty(cx);
         }
-        let is_skipped = writes.is_empty() && crate::planted!("failed-compare-skips-accept");
+        let is_skipped = crate::planted!("failed-compare-skips-accept", false, writes.is_empty());
         let batch =
             Arc::new(Batch { writes, receipts, latest: latest.max(self.term().last.latest) });
         if self.term().is_in_doubt && !batch.writes.is_empty() {

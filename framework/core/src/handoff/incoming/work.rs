@@ -334,9 +334,8 @@ impl Work {
     }
 
     fn salvages(&self) -> bool {
-        self.is_recovering()
+        crate::planted!("one-page-is-salvaged", self.is_recovering(), false)
             && self.lost_among(self.owners) > self.owners / 2
-            && !crate::planted!("one-page-is-salvaged")
     }
 
     /// Whether no page request in flight is younger than `span`.
@@ -436,8 +435,7 @@ impl Work {
         };
         let is_new =
             lost >= majority && copying == 0 && (unread == 0 || !self.salvages()) && has_waited;
-        let missing = usize::from(crate::planted!("fill-one-short"));
-        if copied + missing > owners - majority {
+        if crate::planted!("fill-one-short", copied, copied + 1) > owners - majority {
             return true;
         }
         if is_new && owners == self.owners {
@@ -491,8 +489,8 @@ impl Work {
             let copied = self.others.iter().filter(is_copied).count();
             let own = self.wants.has_caught_up && self.place.is_some_and(|place| place < owners);
             usize::from(count) <= place || {
-                let missing = usize::from(crate::planted!("joined-one-short"));
-                copied + usize::from(own) + missing > owners - majority
+                let sources = copied + usize::from(own);
+                crate::planted!("joined-one-short", sources, sources + 1) > owners - majority
             }
         })
     }

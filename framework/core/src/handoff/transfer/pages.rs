@@ -206,8 +206,8 @@ impl<T> Pages<T> {
         let is_given_up = |page: &Page<T>| {
             let heard = self.heard(page.peer);
             let waited = self.silence(now, page).max(heard.asked_at.since(page.asked_at));
-            waited >= self.timeout + heard.allowance(page.asked_at)
-                && !crate::planted!("pages-are-never-given-up")
+            let timeout = self.timeout + heard.allowance(page.asked_at);
+            crate::planted!("pages-are-never-given-up", waited >= timeout, false)
         };
         let pages = self.on_their_way.iter().filter(|(_, page)| is_given_up(page));
         let pages = pages.inspect(|_| reached(Mark::FillPageGivenUp));

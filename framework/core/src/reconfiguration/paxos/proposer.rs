@@ -46,8 +46,9 @@ impl Electorate {
         if self.is_founding {
             return is_all_left;
         }
-        let extra = usize::from(crate::planted!("half-is-a-majority"));
-        count * 2 + extra > self.voters.len() || is_all_left && lost * 2 <= self.voters.len()
+        let voters = self.voters.len();
+        crate::planted!("half-is-a-majority", count * 2 > voters, count * 2 >= voters)
+            || is_all_left && lost * 2 <= voters
     }
 
     /// Whether a vote is permanently lost: another node holds its seat, or an operator declared it.

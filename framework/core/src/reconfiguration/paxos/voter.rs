@@ -118,24 +118,23 @@ impl Voter {
     }
 
     fn prepare(&mut self, epoch: Epoch, ballot: Ballot) -> PaxosMessage {
-        if ballot < self.state.promised && !crate::planted!("promise-falls") {
+        if crate::planted!("promise-falls", ballot < self.state.promised, false) {
             return PaxosMessage::Reject { epoch, promised: self.state.promised };
         }
         self.state.promised = ballot;
-        let accepted = self.state.accepted.clone();
-        let accepted = accepted.filter(|_| !crate::planted!("accepted-untold"));
+        let accepted = crate::planted!("accepted-untold", self.state.accepted.clone(), None);
         PaxosMessage::Promise { epoch, ballot, accepted }
     }
 
     fn accept(&mut self, ballot: Ballot, ring: &Arc<Ring>) -> PaxosMessage {
         let epoch = ring.epoch();
-        if ballot < self.state.promised && !crate::planted!("accepts-below-promise") {
+        if crate::planted!("accepts-below-promise", ballot < self.state.promised, false) {
             return PaxosMessage::Reject { epoch, promised: self.state.promised };
         }
         if !crate::planted!("accepting-is-no-promise") {
             self.state.promised = ballot;
         }
-        if self.state.accepted.is_none() || !crate::planted!("first-accepted-stays") {
+        if crate::planted!("first-accepted-stays", true, self.state.accepted.is_none()) {
             self.state.accepted = Some((ballot, Arc::clone(ring)));
         }
         PaxosMessage::Accepted { epoch, ballot }

@@ -305,8 +305,8 @@ impl PeerStatuses {
         let is_whole = |member: &&Member| {
             self.present(member.seat()).is_some_and(|it| {
                 let has_said =
-                    it.epoch == ring.epoch() || crate::planted!("settles-on-an-old-word");
-                let has_all = it.pending == 0 || crate::planted!("settles-too-early");
+                    crate::planted!("settles-on-an-old-word", it.epoch == ring.epoch(), true);
+                let has_all = crate::planted!("settles-too-early", it.pending == 0, true);
                 has_said && has_all && it.member.id == member.id
             })
         };
@@ -319,7 +319,7 @@ impl PeerStatuses {
     pub fn unready<'a>(&'a self, ring: &'a Ring) -> impl Iterator<Item = &'a Member> {
         ring.members().iter().filter(move |member| {
             let has_all = |it: &NodeStatus| {
-                (it.pending == 0 || crate::planted!("switched-before-all-are-ready"))
+                crate::planted!("switched-before-all-are-ready", it.pending == 0, true)
                     && it.strays == 0
                     && !it.is_lagging
             };
@@ -358,7 +358,7 @@ impl Heard {
     /// A status from an older ring is stale: the node may have left since.
     fn waits(&self, ring: &Ring) -> bool {
         let knows_ring =
-            self.status.epoch == ring.epoch() || crate::planted!("taken-back-on-an-old-word");
+            crate::planted!("taken-back-on-an-old-word", self.status.epoch == ring.epoch(), true);
         self.is_present
             && self.status.wants == Wants::Stay
             && self.status.cluster == ring.cluster()

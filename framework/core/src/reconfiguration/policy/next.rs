@@ -205,7 +205,8 @@ pub fn deposed(
     let owns = |seat: &&Seat| ring.owned_by(**seat).next().is_some();
     let is_back = |seat: &Seat| {
         let is_whole = |it: &NodeStatus| it.epoch == ring.epoch() && it.pending == 0;
-        let is_reached = known.is_reached(ring, *seat) || crate::planted!("deposed-and-taken-back");
+        let is_reached =
+            crate::planted!("deposed-and-taken-back", known.is_reached(ring, *seat), true);
         known.present(*seat).is_some_and(is_whole) && is_reached
     };
     let fallen: BTreeSet<_> = down.iter().filter(owns).copied().collect();

@@ -184,7 +184,7 @@ pub fn has_left(ring: Option<&Ring>, known: &PeerStatuses) -> bool {
         }
         let knows = |seat: &&Seat| known.status(**seat).is_some_and(|it| it.epoch >= ring.epoch());
         let (count, half) = (ring.voters().iter().filter(knows).count(), ring.voters().len() / 2);
-        count > half && !(crate::planted!("goes-only-at-a-bare-majority") && count != half + 1)
+        crate::planted!("goes-only-at-a-bare-majority", count > half, count == half + 1)
     };
     own.wants == Wants::Leave
         && own.strays == 0

@@ -32,8 +32,8 @@ impl Reconfigurator {
         let epoch = self.ring().filter(|_| self.verdict() == Verdict::RolledBack)?.epoch();
         self.unrefuted().find(|peer| {
             let is_rival = self.witness.rivals.contains(&peer.member.seat());
-            (is_rival || (Epoch::NONE.next()..epoch).contains(&peer.epoch))
-                && !crate::planted!("recovers-from-the-ring-of-a-fork")
+            let is_behind = (Epoch::NONE.next()..epoch).contains(&peer.epoch);
+            crate::planted!("recovers-from-the-ring-of-a-fork", is_rival || is_behind, false)
         })
     }
 
@@ -116,8 +116,8 @@ impl Reconfigurator {
         let Some(theirs) = said.runs.as_ref().filter(|_| is_doubted) else { return false };
         let own = self.reading(0);
         let forks = self.runs().compare(theirs, [(self.seat, own.vote), (from, said.own.vote)]);
-        (forks != Default::default() || theirs.refute(self.seat, &own))
-            && !crate::planted!("evicted-witness-is-merged")
+        let differs = forks != Default::default() || theirs.refute(self.seat, &own);
+        crate::planted!("evicted-witness-is-merged", differs, false)
     }
 
     /// Has the replicas set aside all agreed records, since the cluster has gone on from before them.

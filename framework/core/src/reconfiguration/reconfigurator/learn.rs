@@ -94,8 +94,8 @@ impl Reconfigurator {
         match self.verdict() {
             Verdict::RolledBack => contradicts && ring.member(self.seat).is_some(),
             Verdict::Trusted | Verdict::Pending => {
-                self.ring().is_some_and(|known| ring.is_apart_from(known))
-                    && !crate::planted!("ring-of-a-fork-is-adopted")
+                let is_apart = self.ring().is_some_and(|known| ring.is_apart_from(known));
+                crate::planted!("ring-of-a-fork-is-adopted", is_apart, false)
             }
         }
     }
@@ -107,10 +107,13 @@ impl Reconfigurator {
         self.ring().is_some_and(|known| {
             !known.agreed().is_empty()
                 && !ring.has_generations()
-                && ring.is_recovered_since(known)
+                && crate::planted!(
+                    "the-lost-bring-their-records",
+                    ring.is_recovered_since(known),
+                    false
+                )
                 && id_in(known).is_some()
                 && ![id_in(known), Some(self.known.own().member.id)].contains(&id_in(ring))
-                && !crate::planted!("the-lost-bring-their-records")
         })
     }
 

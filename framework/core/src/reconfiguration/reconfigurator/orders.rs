@@ -280,7 +280,7 @@ impl Reconfigurator {
         let given_up = policy::outnumbered(&ring, &seats, counts.collect());
         let voters = ring.voters();
         let left = voters.iter().filter(|seat| !seats.contains(seat)).count();
-        if left * 2 > voters.len() && !crate::planted!("recovers-without-need") {
+        if crate::planted!("recovers-without-need", left * 2 > voters.len(), false) {
             if policy::can_evict(&ring, &gone)
                 && !policy::starves_without(&ring, &self.known, &gone)
             {
@@ -304,7 +304,7 @@ impl Reconfigurator {
         if ring.members().iter().all(|member| seats.contains(&member.seat())) {
             return Err(OrderRefused::NotAMember { name: self.known.own().member.name.clone() });
         }
-        let all_stay = gone.is_empty() || crate::planted!("the-lost-go-on-voting");
+        let all_stay = crate::planted!("the-lost-go-on-voting", gone.is_empty(), true);
         let ring = if all_stay { ring } else { ring.without(now.wall, &gone, &away)?.into() };
         let vote = self.known.own().member.vote;
         let next = ring.recover(now.wall, &seats, self.seat).imposed_by(vote);

@@ -39,7 +39,7 @@ impl SentStatuses {
         let last = self.rings.get(&peer);
         let is_time = last.is_none_or(|(told, at)| {
             let is_again =
-                now.tick.since(*at) >= RING_PAUSE && !crate::planted!("told-a-ring-once");
+                crate::planted!("told-a-ring-once", now.tick.since(*at) >= RING_PAUSE, false);
             *told != epoch || is_again
         });
         if is_time {

@@ -34,7 +34,7 @@ impl Strangers {
     /// Whether a member is still in its grace period.
     pub(super) fn may_come(&self, seat: Seat) -> bool {
         let may_come = |stranger: &Stranger| !stranger.is_missed;
-        self.0.get(&seat).is_some_and(may_come) && !crate::planted!("strangers-are-missed")
+        crate::planted!("strangers-are-missed", self.0.get(&seat).is_some_and(may_come), false)
     }
 
     /// When the next grace period ends.

@@ -25,8 +25,7 @@ impl Reconfigurator {
         let Some(ring) = self.ring().filter(|it| it.is_finalized()).cloned() else { return };
         self.witness.has_written = true;
         if ring.member(self.seat).is_some()
-            && ring.members().len() > 1
-            && !crate::planted!("witnesses-are-not-heard")
+            && crate::planted!("witnesses-are-not-heard", ring.members().len() > 1, false)
         {
             self.witness.is_waiting = true;
             self.witness.waits_until = Some(now.tick + self.settings.patience);

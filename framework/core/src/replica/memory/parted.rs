@@ -181,10 +181,11 @@ impl PartedTable {
 
     fn bin_of(&self, key: &[u8]) -> Bin {
         let Some((Grid { positions, partitions }, apps)) = &self.grid else { return Bin::Rest };
-        let position = match crate::planted!("split-by-the-table-key") {
-            true => crate::key::Key::new(key),
-            false => apps.position(key),
-        };
+        let position = crate::planted!(
+            "split-by-the-table-key",
+            apps.position(key),
+            crate::key::Key::new(key)
+        );
         match positions.contains(&position.position()) && !apps.is_unplaced(key) {
             true => Bin::Of(partitions.of(position)),
             false => Bin::Misfits,

@@ -61,7 +61,7 @@ impl Shard {
     pub(super) fn doubt_own(&mut self, partition: PartitionId) {
         self.own_misses.insert(partition);
         let ring = self.ring.clone().filter(|ring| ring.has_replica(partition, self.seat));
-        if let Some(ring) = ring.filter(|_| !crate::planted!("own-miss-is-forgotten")) {
+        if let Some(ring) = crate::planted!("own-miss-is-forgotten", ring, None) {
             self.compare_both_ways(&ring, partition);
         }
     }
@@ -86,7 +86,7 @@ impl Shard {
     pub(super) fn look_back(&mut self, partition: PartitionId, owner: Seat) {
         let ring = self.ring.as_ref();
         let is_owner = ring.is_some_and(|ring| ring.has_replica(partition, self.seat));
-        if is_owner && !crate::planted!("restarted-and-not-filled") {
+        if crate::planted!("restarted-and-not-filled", is_owner, false) {
             self.doubt(partition, iter::once(&owner), false);
         }
     }

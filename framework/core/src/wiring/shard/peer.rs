@@ -111,7 +111,7 @@ impl Shard {
                 namespace,
                 change,
             } => {
-                let until = until.filter(|_| !crate::planted!("begun-too-late"));
+                let until = crate::planted!("begun-too-late", until, None);
                 let left = until.map_or(Duration::MAX, |until| until.since(now.tick));
                 let may_begin = if left.is_zero() {
                     reached(Mark::ForwardLate);

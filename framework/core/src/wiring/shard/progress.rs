@@ -57,7 +57,7 @@ impl Shard {
     pub fn owned(&self) -> Owned {
         let mut owned = Owned::default();
         for replica in self.replicas.iter().flatten() {
-            let serves = replica.has_caught_up() && !crate::planted!("serves-and-denies-it");
+            let serves = crate::planted!("serves-and-denies-it", replica.has_caught_up(), false);
             owned.caught_up += u32::from(serves);
             owned.recovering += u32::from(replica.is_recovering());
             owned.hinted += u32::from(replica.has_hints());

@@ -154,10 +154,11 @@ impl Shard {
                     }
                     continue;
                 }
-                let position = match crate::planted!("split-by-the-table-key") {
-                    true => crate::key::Key::new(record.key()),
-                    false => self.apps.position(key),
-                };
+                let position = crate::planted!(
+                    "split-by-the-table-key",
+                    self.apps.position(key),
+                    crate::key::Key::new(record.key())
+                );
                 let heir = ring.partition(position);
                 records[shard_of(heir)].entry(heir).or_default().loose.push(record);
             }

@@ -85,7 +85,7 @@ impl Shard {
         if pressure.room == Room::Full && self.is_fill(partition, &input) {
             return self.refuse(partition, &input, Refusal::OutOfMemory, out);
         }
-        self.has_moved |= is_about_moves(&input) && !crate::planted!("arrival-unsaid");
+        self.has_moved |= crate::planted!("arrival-unsaid", is_about_moves(&input), false);
         if let Some(store) = &mut self.replicas[usize::from(partition.0)] {
             store.set_pressure(pressure);
             store.set_full(self.quotas.full());

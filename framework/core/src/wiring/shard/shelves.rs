@@ -203,10 +203,11 @@ impl Shelves {
             | Change::Removed { partition, key }
             | Change::Copied { partition, to: key, .. }
             | Change::SetAside { partition, key, .. } => {
-                *partition = match crate::planted!("shelved-with-its-partition") {
-                    true => founded.of(partitions.start(*partition)),
-                    false => self.of(apps, *partition, key),
-                };
+                *partition = crate::planted!(
+                    "shelved-with-its-partition",
+                    self.of(apps, *partition, key),
+                    founded.of(partitions.start(*partition))
+                );
                 false
             }
             Change::Cleared(_) | Change::Place(..) | Change::Partitions(_) => true,

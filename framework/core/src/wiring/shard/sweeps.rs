@@ -49,7 +49,7 @@ impl Sweeps {
     }
 
     fn first_due(&self, now: Now) -> Option<PartitionId> {
-        let early = Duration::from_secs(if crate::planted!("swept-too-early") { 2 } else { 0 });
+        let early = Duration::from_secs(crate::planted!("swept-too-early", 0, 2));
         self.in_order.first().filter(|(first, _)| *first <= now.wall.after(early)).map(|it| it.1)
     }
 }

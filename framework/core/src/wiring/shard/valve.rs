@@ -122,7 +122,7 @@ impl Valve {
                 WaitsFor::Kept => (self.changed, &mut self.waiting),
                 WaitsFor::Synced => (self.ordered, &mut self.waiting_for_sync),
             };
-            if self.kept < number && !crate::planted!("said-before-it-is-kept") {
+            if crate::planted!("said-before-it-is-kept", self.kept < number, false) {
                 let is_report = matches!(word, Word::Out(ShardOut::Report(_)));
                 if is_report || waiting.len() < WAITING_MAX {
                     waiting.push_back((number, word));
@@ -143,10 +143,7 @@ impl Valve {
         out: &mut Outbox<ShardOut>,
         mut hear: impl FnMut(coordinator::In),
     ) {
-        self.kept = self.kept.max(number);
-        if crate::planted!("kept-with-the-first") {
-            self.kept = self.ordered;
-        }
+        self.kept = crate::planted!("kept-with-the-first", self.kept.max(number), self.ordered);
         for waiting in [&mut self.waiting, &mut self.waiting_for_sync] {
             while waiting.front().is_some_and(|(number, _)| *number <= self.kept)
                 && let Some((_, word)) = waiting.pop_front()
@@ -168,8 +165,9 @@ impl Valve {
 
 fn waits_for(word: &Word) -> WaitsFor {
     match word {
-        Word::Answer(_) if crate::planted!("read-before-it-is-kept") => WaitsFor::Nothing,
-        Word::Answer(_) => WaitsFor::Kept,
+        Word::Answer(_) => {
+            crate::planted!("read-before-it-is-kept", WaitsFor::Kept, WaitsFor::Nothing)
+        }
         Word::Out(ShardOut::Send {
             message: Message { body: Body::Response { id, response }, .. },
             ..
