@@ -8,14 +8,14 @@
 //! is unavailable.
 
 #[allow(dead_code, reason = "the tests use the rest of it")]
-mod garden;
+mod planted_build;
 
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use garden::{Crop, Found, Garden};
 use peer_ring_sim::planted::{self, Bug};
+use planted_build::{Found, PlantedBuild, SwarmResult};
 
 /// The number of seeds per bug, unless `--seeds` is given.
 const SEEDS: u64 = 60_000;
@@ -26,7 +26,7 @@ const CONTROL_SEEDS: u64 = 2_000;
 struct Row {
     name: &'static str,
     what: &'static str,
-    crop: Crop,
+    result: SwarmResult,
     is_as_it_should_be: bool,
 }
 
@@ -64,7 +64,7 @@ fn look() -> Result<bool, String> {
         bugs.extend(planted::alive());
     }
     eprintln!("building the simulator with all bugs in it");
-    let garden = Garden::build()?;
+    let build = PlantedBuild::build()?;
     if !is_json {
         println!(
             "{:<22} {:>6}  {:<14} {:<12} {:>8} {:>6} {:>8}  what",
@@ -74,7 +74,7 @@ fn look() -> Result<bool, String> {
     let mut is_well = true;
     let control = std::iter::once(None).filter(|_| is_everything);
     for bug in control.chain(bugs.into_iter().map(Some)) {
-        let row = Row::of(&garden, bug, seeds, keep.as_deref())?;
+        let row = Row::of(&build, bug, seeds, keep.as_deref())?;
         is_well &= row.is_as_it_should_be;
         if is_json { println!("{}", Json(&row)) } else { println!("{row}") }
     }
@@ -90,30 +90,30 @@ fn look() -> Result<bool, String> {
 
 impl Row {
     fn of(
-        garden: &Garden,
+        build: &PlantedBuild,
         bug: Option<&Bug>,
         seeds: u64,
         keep: Option<&Path>,
     ) -> Result<Self, String> {
         let Some(bug) = bug else {
-            let crop = garden.run(None, 0, seeds.min(CONTROL_SEEDS), None)?;
-            let is_as_it_should_be = crop.found.is_none();
+            let result = build.run(None, 0, seeds.min(CONTROL_SEEDS), None)?;
+            let is_as_it_should_be = result.found.is_none();
             let what = "the control: nothing is wrong, and nothing is found";
-            return Ok(Self { name: "none", what, crop, is_as_it_should_be });
+            return Ok(Self { name: "none", what, result, is_as_it_should_be });
         };
-        let crop = garden.run(Some(bug.name), 0, seeds, keep)?;
+        let result = build.run(Some(bug.name), 0, seeds, keep)?;
         let may_see = |found: &Found| bug.checkers.contains(&found.checker.as_str());
-        let is_as_it_should_be = crop.found.as_ref().is_some_and(may_see);
-        Ok(Self { name: bug.name, what: bug.what, crop, is_as_it_should_be })
+        let is_as_it_should_be = result.found.as_ref().is_some_and(may_see);
+        Ok(Self { name: bug.name, what: bug.what, result, is_as_it_should_be })
     }
 }
 
 impl fmt::Display for Row {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { name, what, crop, is_as_it_should_be } = self;
-        let (seeds, seconds) = (crop.seeds, crop.elapsed.as_secs_f64());
+        let Self { name, what, result, is_as_it_should_be } = self;
+        let (seeds, seconds) = (result.seeds, result.elapsed.as_secs_f64());
         write!(f, "{name:<22} {seeds:>6}  ")?;
-        match &crop.found {
+        match &result.found {
             None => write!(f, "{:<14} {:<12} {seconds:>8.2} {:>6} {:>8}", "silent", "-", "-", "-")?,
             Some(Found { checker, class, steps, shrinking, .. }) => {
                 write!(f, "{checker:<14} {class:<12} {seconds:>8.2} ")?;
@@ -128,11 +128,11 @@ impl fmt::Display for Row {
 impl fmt::Display for Json<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // Names, descriptions and checkers contain no characters that need JSON escaping.
-        let Row { name, what, crop, is_as_it_should_be } = self.0;
-        let (seeds, seconds) = (crop.seeds, crop.elapsed.as_secs_f64());
+        let Row { name, what, result, is_as_it_should_be } = self.0;
+        let (seeds, seconds) = (result.seeds, result.elapsed.as_secs_f64());
         write!(f, "{{\"bug\":\"{name}\",\"what\":\"{what}\",\"ok\":{is_as_it_should_be},")?;
         write!(f, "\"seeds\":{seeds},\"seconds\":{seconds:.3},\"found\":")?;
-        match &crop.found {
+        match &result.found {
             None => write!(f, "null}}"),
             Some(Found { seed, checker, class, steps, shrinking }) => {
                 let shrinking = shrinking.as_secs_f64();

@@ -8,7 +8,7 @@ use peer_ring_sim::run::swarm::{self, Options};
 use peer_ring_sim::schedule::Schedule;
 use peer_ring_sim::{run, schedule};
 
-use crate::planted::garden;
+use crate::planted::planted_build;
 
 fn kept(bug: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("schedules/all/{bug}.schedule"))
@@ -16,7 +16,7 @@ fn kept(bug: &str) -> PathBuf {
 
 /// What the swarm with all bugs prints, in fields.
 fn said(arguments: &[&str]) -> Vec<String> {
-    let output = garden().swarm().args(arguments).arg("--all").output().unwrap();
+    let output = planted_build().swarm().args(arguments).arg("--all").output().unwrap();
     let text = String::from_utf8(output.stdout).unwrap();
     text.split([':', '\t']).map(|field| field.trim().to_owned()).collect()
 }

@@ -3,7 +3,7 @@
 use std::num::NonZeroUsize;
 use std::thread;
 
-use crate::garden::Garden;
+use crate::planted_build::PlantedBuild;
 use peer_ring_sim::plan::{Plan, Swarm};
 use peer_ring_sim::run;
 use peer_ring_sim::run::determinism;
@@ -37,15 +37,15 @@ fn events(seed: u64) -> Vec<String> {
 #[test]
 #[ignore = "it builds the simulator anew; .ci/long runs it"]
 fn release_builds_in_other_processes_do_the_same_with_one_job_and_with_two() {
-    let garden = Garden::build().unwrap();
+    let build = PlantedBuild::build().unwrap();
     let ours = hashes(SEEDS);
     for jobs in ["1", "2"] {
-        let theirs = garden.hashes(SEEDS, jobs).unwrap();
+        let theirs = build.hashes(SEEDS, jobs).unwrap();
         assert_eq!(theirs.len() as u64, SEEDS);
         if let Some((&(seed, _), _)) =
             ours.iter().zip(&theirs).find(|(ours, theirs)| ours != theirs)
         {
-            let (ours, theirs) = (events(seed), garden.events(seed).unwrap());
+            let (ours, theirs) = (events(seed), build.events(seed).unwrap());
             let difference = trace::first_difference(&ours, &theirs);
             panic!("seed {seed} does something else in another build: {difference:#?}");
         }

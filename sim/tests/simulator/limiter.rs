@@ -6,7 +6,7 @@ use peer_ring_sim::limiter::{BUGS, Limits};
 use peer_ring_sim::run::swarm::{self, Options};
 use peer_ring_sim::{run, schedule};
 
-use crate::planted::garden;
+use crate::planted::planted_build;
 
 fn kept(bug: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("schedules/limiter/{bug}.schedule"))
@@ -14,7 +14,7 @@ fn kept(bug: &str) -> PathBuf {
 
 /// What the swarm with all bugs prints, in fields.
 fn said(arguments: &[&str]) -> Vec<String> {
-    let output = garden().swarm().args(arguments).arg("--limiter").output().unwrap();
+    let output = planted_build().swarm().args(arguments).arg("--limiter").output().unwrap();
     let text = String::from_utf8(output.stdout).unwrap();
     text.split([':', '\t']).map(|field| field.trim().to_owned()).collect()
 }

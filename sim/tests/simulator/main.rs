@@ -16,13 +16,13 @@ mod discovery_registry;
 mod discovery_swim;
 mod faults;
 mod founding;
-#[path = "../../examples/planted/garden.rs"]
-#[allow(dead_code, reason = "others use the rest of it")]
-mod garden;
 mod gathering;
 mod limiter;
 mod placement;
 mod planted;
+#[path = "../../examples/planted/planted_build.rs"]
+#[allow(dead_code, reason = "others use the rest of it")]
+mod planted_build;
 mod pubsub;
 mod purity;
 mod queue;

@@ -7,26 +7,26 @@ use std::path::{Path, PathBuf};
 use std::process::Output;
 use std::sync::OnceLock;
 
-use crate::garden::{Crop, Garden};
+use crate::planted_build::{PlantedBuild, SwarmResult};
 use peer_ring_sim::planted;
 use peer_ring_sim::run;
 use peer_ring_sim::schedule;
 use peer_ring_sim::store::Store;
 
-/// The garden, built once for all tests.
-pub fn garden() -> &'static Garden {
-    static GARDEN: OnceLock<Garden> = OnceLock::new();
-    GARDEN.get_or_init(|| Garden::build().unwrap())
+/// The planted build, made once for all tests.
+pub fn planted_build() -> &'static PlantedBuild {
+    static BUILD: OnceLock<PlantedBuild> = OnceLock::new();
+    BUILD.get_or_init(|| PlantedBuild::build().unwrap())
 }
 
 /// Runs the swarm with no bug in it.
 fn swarm(arguments: &[&str]) -> Output {
-    garden().swarm().args(arguments).output().unwrap()
+    planted_build().swarm().args(arguments).output().unwrap()
 }
 
 fn is_found(name: &str) {
     let bug = planted::find(name).unwrap();
-    let found = garden().find(name, 10_000);
+    let found = planted_build().find(name, 10_000);
     let (seed, checker) = found.unwrap_or_else(|said| panic!("{name} is not found: {said}"));
     assert!(bug.checkers.contains(&checker.as_str()), "{name} is found by {checker}, seed {seed}");
 }
@@ -67,7 +67,7 @@ fn kept(name: &str) -> PathBuf {
 #[ignore = "it builds the simulator anew; .ci/long runs it"]
 fn each_schedule_that_is_kept_still_shows_its_bug() {
     for bug in planted::alive() {
-        let found = garden().replay(Some(bug.name), &kept(bug.name)).unwrap();
+        let found = planted_build().replay(Some(bug.name), &kept(bug.name)).unwrap();
         let is_shown = found.as_deref().is_some_and(|checker| bug.checkers.contains(&checker));
         assert!(is_shown, "the schedule of {} shows {found:?}", bug.name);
     }
@@ -78,7 +78,7 @@ fn each_schedule_that_is_kept_still_shows_its_bug() {
 fn a_led_write_that_ignores_the_fence_of_a_check_is_seen() {
     let regressions = Path::new(env!("CARGO_MANIFEST_DIR")).join("schedules").join("regressions");
     let schedule = regressions.join("led-write-below-a-check.schedule");
-    let found = garden().replay(Some("fence-is-ignored"), &schedule).unwrap();
+    let found = planted_build().replay(Some("fence-is-ignored"), &schedule).unwrap();
     assert_eq!(found.as_deref(), Some("registers"));
 }
 
@@ -94,15 +94,15 @@ fn each_schedule_that_is_kept_is_silent_where_its_bug_is_not() {
 
 #[test]
 #[ignore = "it builds the simulator anew; .ci/long runs it"]
-fn a_garden_with_no_bug_in_it_is_silent() {
-    let Crop { seeds, found, .. } = garden().run(None, 500_000, 2_000, None).unwrap();
+fn a_planted_build_with_no_bug_in_it_is_silent() {
+    let SwarmResult { seeds, found, .. } = planted_build().run(None, 500_000, 2_000, None).unwrap();
     assert_eq!((seeds, found), (2_000, None));
 }
 
 #[test]
 #[ignore = "it builds the simulator anew; .ci/long runs it"]
 fn a_bug_that_does_not_exist_is_refused() {
-    let refused = garden().run(Some("no-such-bug"), 0, 1, None).unwrap_err();
+    let refused = planted_build().run(Some("no-such-bug"), 0, 1, None).unwrap_err();
     assert!(refused.contains("there is no planted bug"), "{refused}");
 }
 

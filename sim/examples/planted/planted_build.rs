@@ -1,4 +1,4 @@
-//! The garden: one build that contains all planted bugs and runs the swarm with at most one
+//! The planted build: one build that contains all planted bugs and runs the swarm with at most one
 //! enabled.
 //!
 //! The build has its own target directory, because its flags differ and it would otherwise replace
@@ -9,13 +9,13 @@ use std::process::Command;
 use std::time::Duration;
 
 /// A swarm binary that can enable any planted bug.
-pub struct Garden {
+pub struct PlantedBuild {
     swarm: PathBuf,
 }
 
 /// The result of one swarm.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Crop {
+pub struct SwarmResult {
     /// How many seeds were run.
     pub seeds: u64,
     /// How long that took.
@@ -39,7 +39,7 @@ pub struct Found {
     pub shrinking: Duration,
 }
 
-impl Garden {
+impl PlantedBuild {
     /// Builds it, unless it is built already.
     ///
     /// # Errors
@@ -74,16 +74,16 @@ impl Garden {
         first_seed: u64,
         seeds: u64,
         keep: Option<&Path>,
-    ) -> Result<Crop, String> {
+    ) -> Result<SwarmResult, String> {
         let mut swarm = Command::new(&self.swarm);
         swarm.args([first_seed.to_string(), seeds.to_string()]);
         swarm.args(["--jobs", "1", "--report"]);
         swarm.args(bug.iter().flat_map(|bug| ["--planted", bug]));
         swarm.args(keep.iter().flat_map(|keep| [Path::new("--keep"), keep]));
-        said(&mut swarm, Crop::parse)
+        said(&mut swarm, SwarmResult::parse)
     }
 
-    /// Like [`Garden::run`] from the first seed, without shrinking. Returns the seed and the
+    /// Like [`PlantedBuild::run`] from the first seed, without shrinking. Returns the seed and the
     /// checker that found the bug.
     ///
     /// # Errors
@@ -152,7 +152,7 @@ fn said<T>(swarm: &mut Command, parse: impl Fn(&str) -> Option<T>) -> Result<T, 
     said.ok_or_else(|| String::from_utf8_lossy(&output.stderr).trim_end().to_owned())
 }
 
-impl Crop {
+impl SwarmResult {
     fn parse(line: &str) -> Option<Self> {
         let mut fields = line.split('\t');
         let seeds = fields.next()?.parse().ok()?;
