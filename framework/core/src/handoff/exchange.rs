@@ -18,7 +18,7 @@ use std::time::Duration;
 pub use message::{In, Out};
 
 use crate::actor::{Actor, Instant, Now, Outbox};
-use crate::handoff::transfer::{Counters, Settings, TransferBudget};
+use crate::handoff::transfer::{Counters, Page, Pages, Settings};
 use crate::id::{ActorId, Epoch, NodeId, PartitionId, RequestId, RequestIds, Seat};
 use crate::peer::Response;
 use crate::replica::{PullState, TransferRequest, bytes_in};
@@ -39,16 +39,13 @@ pub struct Exchange {
     health: Arc<Health>,
     /// The peers whose links speak a wire version without the exchange.
     outdated: BTreeSet<Seat>,
-    ids: RequestIds,
     pulls: BTreeMap<Source, ScheduledPull>,
     /// The pulls whose next request can be sent.
     queue: VecDeque<Source>,
-    /// The requests in flight, with their deadlines.
-    inflight: BTreeMap<RequestId, (Source, Instant)>,
-    budget: TransferBudget,
+    /// The requests in flight, with their deadlines. Unlike those of a handoff, they time out even if the peer answers others.
+    pages: Pages<Instant>,
     is_moving: bool,
     round_at: Option<Instant>,
-    retry_at: Option<Instant>,
     counters: Counters,
 }
 
@@ -93,20 +90,19 @@ impl Exchange {
     /// The exchange of `actor`, in the run `run` of the node on `seat`.
     #[must_use]
     pub fn new(seat: Seat, run: NodeId, actor: ActorId, settings: &Settings) -> Self {
+        // Far from the ids that the handoffs of the same actor draw.
+        let ids = RequestIds::new(actor, NodeId(run.0 ^ 1 << 63));
+        let pages_max = INFLIGHT_MAX.min(settings.pages_max);
         Self {
             seat,
             settings: settings.clone(),
             health: Arc::default(),
             outdated: BTreeSet::new(),
-            // Far from the ids that the handoffs of the same actor draw.
-            ids: RequestIds::new(actor, NodeId(run.0 ^ 1 << 63)),
             pulls: BTreeMap::new(),
             queue: VecDeque::new(),
-            inflight: BTreeMap::new(),
-            budget: TransferBudget::new(settings),
+            pages: Pages::new(ids, &Settings { pages_max, ..settings.clone() }),
             is_moving: false,
             round_at: None,
-            retry_at: None,
             counters: Counters::default(),
         }
     }
@@ -114,7 +110,7 @@ impl Exchange {
     /// Whether it waits for the response to the request `id`.
     #[must_use]
     pub fn awaits(&self, id: RequestId) -> bool {
-        self.inflight.contains_key(&id)
+        self.pages.has(id)
     }
 
     /// Its cumulative counters.
@@ -161,7 +157,9 @@ impl Exchange {
         let is_on =
             |source: &Source| self.pulls.get(source).is_some_and(|it| it.phase != Phase::Idle);
         self.queue.retain(is_on);
-        self.inflight.retain(|_, (source, _)| is_on(source));
+        for (id, _) in self.requests(|page| !is_on(&(page.partition, page.peer))) {
+            self.pages.take(id);
+        }
         let round_at = self.round_at.unwrap_or(now.tick + self.settings.exchange_every);
         self.round_at = (!self.pulls.is_empty() && !self.is_moving).then_some(round_at);
         self.queue_wanted();
@@ -198,14 +196,10 @@ impl Exchange {
         self.health.state(seat) == PeerState::Alive && !self.outdated.contains(&seat)
     }
 
-    fn has_room(&self) -> bool {
-        self.inflight.len() < INFLIGHT_MAX.min(self.settings.pages_max)
-    }
-
     /// Sends as many requests as the limits allow.
     fn send(&mut self, now: Now, out: &mut Outbox<Out>) {
-        while self.has_room()
-            && self.budget.closed(now.tick, false).is_none()
+        while self.pages.has_room()
+            && self.pages.gate.closed(now.tick, false).is_none()
             && let Some(source @ (partition, to)) = self.queue.pop_front()
         {
             let takes_part = self.takes_part(to);
@@ -222,9 +216,9 @@ impl Exchange {
                     TransferRequest::StartPull { asks_back: cause == Cause::Operator }
                 }
             };
-            let id = self.ids.draw().in_background();
-            let deadline = now.tick + self.settings.timeout * (1 << pull.timeouts);
-            self.inflight.insert(id, (source, deadline));
+            let mut page = Page::new(partition, to, None);
+            page.known = now.tick + self.settings.timeout * (1 << pull.timeouts);
+            let id = self.pages.send(now.tick, page);
             out.push(Out::Ask { to, id, partition, wanted });
         }
     }
@@ -237,8 +231,7 @@ impl Exchange {
         response: Response,
         out: &mut Outbox<Out>,
     ) {
-        let Some(&((partition, _), _)) = self.inflight.get(&id).filter(|(it, _)| it.1 == from)
-        else {
+        let Some(&Page { partition, .. }) = self.pages.get(id).filter(|it| it.peer == from) else {
             return;
         };
         if let Response::Compared { .. } = response {
@@ -246,7 +239,7 @@ impl Exchange {
         }
         if let Response::Fetched { records } = &response {
             let bytes = bytes_in(records);
-            self.budget.spend(now.tick, bytes);
+            self.pages.gate.spend(now.tick, bytes);
             self.counters.records_pulled += records.len() as u64;
             self.counters.bytes_pulled += bytes;
         }
@@ -255,7 +248,7 @@ impl Exchange {
 
     /// Ends the request `id`.
     fn settle(&mut self, now: Now, id: RequestId, state: PullState) {
-        let Some((source, _)) = self.inflight.remove(&id) else {
+        let Some(source) = self.pages.take(id).map(|page| (page.partition, page.peer)) else {
             return;
         };
         let pull = self.pulls.get_mut(&source).expect("only scheduled pulls are in flight");
@@ -270,15 +263,15 @@ impl Exchange {
             }
             (PullState::Done | PullState::Failed, _) => {
                 pull.give_up();
-                self.retry_at.get_or_insert(now.tick + RETRY_PAUSE);
+                self.pages.retry_by(now.tick + RETRY_PAUSE);
             }
         }
     }
 
-    /// The requests in flight whose owner and deadline satisfy `is_lost`.
-    fn lost(&self, is_lost: impl Fn(Seat, Instant) -> bool) -> Vec<(RequestId, Source)> {
-        let lost = self.inflight.iter().filter(|(_, (source, at))| is_lost(source.1, *at));
-        lost.map(|(id, (source, _))| (*id, *source)).collect()
+    /// The requests in flight that satisfy `is_wanted`.
+    fn requests(&self, is_wanted: impl Fn(&Page<Instant>) -> bool) -> Vec<(RequestId, Source)> {
+        let pages = self.pages.iter().filter(|(_, page)| is_wanted(page));
+        pages.map(|(id, page)| (id, (page.partition, page.peer))).collect()
     }
 }
 
@@ -307,7 +300,7 @@ impl Actor for Exchange {
     fn handle(&mut self, now: Now, input: In, out: &mut Outbox<Out>) {
         let (first, last) = (Seat(0), Seat(u64::MAX));
         match input {
-            In::Rate(bytes_per_second) => self.budget.set_rate(now.tick, bytes_per_second),
+            In::Rate(bytes_per_second) => self.pages.gate.set_rate(now.tick, bytes_per_second),
             In::Ring { ring, partitions } => self.set_ring(now, &ring, partitions),
             In::Health(health) => {
                 self.health = health;
@@ -331,9 +324,9 @@ impl Actor for Exchange {
             In::Settled { id, state } => self.settle(now, id, state),
             In::LinkLost(seat) => {
                 if self.outdated.remove(&seat) {
-                    self.retry_at.get_or_insert(now.tick + RETRY_PAUSE);
+                    self.pages.retry_by(now.tick + RETRY_PAUSE);
                 }
-                for (id, _) in self.lost(|owner, _| owner == seat) {
+                for id in self.pages.of(seat) {
                     self.settle(now, id, PullState::Failed);
                 }
             }
@@ -342,13 +335,14 @@ impl Actor for Exchange {
     }
 
     fn deadline(&self) -> Option<Instant> {
-        let timeouts = self.inflight.values().map(|(_, at)| *at);
-        let budget = (self.has_room() && !self.queue.is_empty()).then(|| self.budget.opens_at());
-        timeouts.chain(self.round_at).chain(self.retry_at).chain(budget).min()
+        let timeouts = self.pages.iter().map(|(_, page)| page.known);
+        let budget =
+            (self.pages.has_room() && !self.queue.is_empty()).then(|| self.pages.gate.opens_at());
+        timeouts.chain(self.round_at).chain(self.pages.deadline(false)).chain(budget).min()
     }
 
     fn wake(&mut self, now: Now, out: &mut Outbox<Out>) {
-        for (id, source) in self.lost(|_, deadline| deadline <= now.tick) {
+        for (id, source) in self.requests(|page| page.known <= now.tick) {
             self.settle(now, id, PullState::Failed);
             self.pulls
                 .entry(source)
@@ -357,7 +351,7 @@ impl Actor for Exchange {
         if self.round_at.is_some_and(|at| at <= now.tick) {
             self.begin_round(now, out);
         }
-        if self.retry_at.take_if(|at| *at <= now.tick).is_some() {
+        if self.pages.begins_retry(now.tick) {
             self.queue_wanted();
         }
         self.send(now, out);

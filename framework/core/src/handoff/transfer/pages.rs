@@ -137,6 +137,11 @@ impl<T> Pages<T> {
         self.on_their_way.get_mut(&id)
     }
 
+    /// The pages in flight, by the ids of their requests.
+    pub fn iter(&self) -> impl Iterator<Item = (RequestId, &Page<T>)> {
+        self.on_their_way.iter().map(|(id, page)| (*id, page))
+    }
+
     /// Registers a page as in flight. Returns the id for its request.
     pub fn send(&mut self, now: Instant, page: Page<T>) -> RequestId {
         let id = self.ids.draw().in_background();
@@ -196,8 +201,7 @@ impl<T> Pages<T> {
 
     /// The requests in flight to `peer`.
     pub fn of(&self, peer: Seat) -> Vec<RequestId> {
-        let pages = self.on_their_way.iter().filter(|(_, page)| page.peer == peer);
-        pages.map(|(&id, _)| id).collect()
+        self.iter().filter(|(_, page)| page.peer == peer).map(|(id, _)| id).collect()
     }
 
     /// The timed-out requests and their peers. A request times out if its peer has responded to no
