@@ -146,12 +146,14 @@ pub mod id;
 pub mod identity;
 pub mod key;
 pub mod membership;
+mod memory;
 #[doc(hidden)]
 pub mod millis;
 #[doc(hidden)]
 pub mod panic;
 #[doc(hidden)]
 pub mod peer;
+mod persistence;
 #[doc(hidden)]
 pub mod planted;
 pub mod quorum;

@@ -25,11 +25,11 @@ mod eviction;
 mod execute;
 mod generation;
 mod groups;
-mod heritage;
 mod hints;
 mod lapse;
 mod memory;
 mod message;
+mod metadata;
 mod page;
 mod place;
 mod pull;
@@ -54,12 +54,12 @@ pub use digest::digest;
 pub(crate) use displaced::Displaced;
 pub use generation::Loss;
 pub use groups::Groups;
-pub use heritage::Heritage;
 pub(crate) use memory::{Grid, Latest, Part};
 pub use memory::{MemoryTable, Packed, PartedTable};
 pub use message::{
     ExecutedAndReplicated, Generation, In, Leader, Origin, Out, PageSource, TransferRequest, Wants,
 };
+pub use metadata::Heritage;
 pub use page::{PAGE_BYTES_MAX, PAGE_RECORDS_MAX, bytes_in};
 pub use pull::PullState;
 pub use room::{Pressure, Room};

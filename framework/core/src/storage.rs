@@ -6,7 +6,7 @@
 //! persisted.
 //!
 //! A disk keeps to the number of partitions that its cluster was founded with
-//! (`wiring/shard/shelves.rs`).
+//! (`persistence/layout.rs`).
 
 use bytes::Bytes;
 

@@ -1,34 +1,29 @@
 //! A coordinator, its replica stores and their handoffs, as one actor.
 
-mod cache;
 mod define;
 mod doubt;
 mod eviction;
 mod gather;
 mod kept;
 mod loads;
-mod memory;
 mod message;
 mod peer;
 mod progress;
 mod pulls;
-mod quotas;
 mod regroup;
 mod route;
-mod shelves;
 mod sorting;
 mod sweeps;
 mod ticks;
-mod valve;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap, VecDeque};
 use std::sync::Arc;
 
+pub use crate::persistence::layout::{ShelfKey, after_gap};
 pub use message::{ShardIn, ShardOut, ShardSettings};
 pub use progress::Owned;
 pub use regroup::Parcel;
-pub use shelves::{ShelfKey, after_gap};
 
 use crate::actor::{Actor, Instant, Now, Outbox, earliest};
 use crate::app::Apps;
@@ -40,25 +35,25 @@ use crate::handoff::poll::{self, HintPoll};
 use crate::handoff::transfer::{self, Counters, TransferWindow};
 use crate::id::{ActorId, CallerId, Epoch, NodeId, PartitionId, RequestId, Seat};
 use crate::key::Partitions;
+use crate::memory::limit::MemoryUse;
+use crate::memory::quotas::Quotas;
 use crate::peer::Lane;
+use crate::persistence::cache::Cache;
+use crate::persistence::gate::Valve;
+use crate::persistence::layout::Shelves;
 use crate::reconfiguration::witness::Trust;
 use crate::replica::{self, MemoryTable, PullState, ReplicaStore, Table, TableStats};
 use crate::ring::Ring;
 use crate::view::View;
 use crate::wiring::shard_of;
-use cache::Cache;
 use eviction::Eviction;
 use gather::Gathered;
 use loads::Loads;
-use memory::MemoryUse;
 use progress::Said;
-use quotas::Quotas;
 use regroup::Regrouping;
-use shelves::Shelves;
 use sorting::Sorting;
 use sweeps::Sweeps;
 use ticks::Ticks;
-use valve::Valve;
 
 /// One thread's share of a node.
 pub struct Shard {

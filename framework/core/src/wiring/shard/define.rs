@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use crate::memory::quotas::Quotas;
 use crate::ring::Ring;
 use crate::wiring::shard::Shard;
 use crate::wiring::shard::eviction::Eviction;
-use crate::wiring::shard::quotas::Quotas;
 
 impl Shard {
     /// Gives the definitions of `ring` to all copies of the apps, if they are new.

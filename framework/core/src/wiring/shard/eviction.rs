@@ -7,8 +7,8 @@ use bytes::Bytes;
 use crate::actor::{Instant, Now};
 use crate::coordinator;
 use crate::id::PartitionId;
+use crate::persistence::cache::Cache;
 use crate::rare::{Mark, switched_on};
-use crate::wiring::shard::cache::Cache;
 use crate::wiring::shard::{Shard, Step};
 
 /// The maximum number of samples in one turn.

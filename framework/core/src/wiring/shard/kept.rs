@@ -7,12 +7,12 @@ use std::sync::Arc;
 use crate::actor::{Now, Outbox};
 use crate::id::PartitionId;
 use crate::key::Partitions;
+use crate::persistence::gate::{Valve, Word};
 use crate::reconfiguration::witness::{Trust, Verdict};
 use crate::record::RecordRef;
 use crate::replica;
 use crate::storage::PersistedPlace;
 use crate::wiring::ShardOut;
-use crate::wiring::shard::valve::{Valve, Word};
 use crate::wiring::shard::{Shard, Step};
 
 impl Shard {

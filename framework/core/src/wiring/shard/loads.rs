@@ -15,11 +15,11 @@ use crate::actor::{Instant, Now, Outbox};
 use crate::coordinator;
 use crate::id::{Epoch, PartitionId};
 use crate::peer::{Refusal, Request, Response};
+use crate::persistence::cache::Cache;
 use crate::rare::{Mark, reached};
 use crate::replica::{self, CacheMiss, Leader, Origin, TransferRequest};
 use crate::storage::{Load, Loaded};
 use crate::wiring::ShardOut;
-use crate::wiring::shard::cache::Cache;
 use crate::wiring::shard::{Shard, Step};
 
 /// Maximum number of requests per shard that wait for the disk. Further requests are rejected.

@@ -5,12 +5,12 @@ use std::time::Duration;
 use crate::actor::{Instant, Now, Outbox};
 use crate::handoff::transfer::{Counters, Kind, Transfer};
 use crate::id::{PartitionId, Seat};
+use crate::persistence::cache::Cache;
+use crate::persistence::gate::Valve;
 use crate::rare::{Mark, switched_on};
 use crate::reconfiguration::node_status::{Progress, Report};
 use crate::wiring::ShardOut;
 use crate::wiring::shard::Shard;
-use crate::wiring::shard::cache::Cache;
-use crate::wiring::shard::valve::Valve;
 
 /// How often the replicas' size is reported while it changes.
 const BYTES_PAUSE: Duration = Duration::from_millis(500);

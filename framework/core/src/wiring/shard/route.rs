@@ -9,12 +9,12 @@ use crate::handoff::poll;
 use crate::handoff::transfer::Kind;
 use crate::id::{CallerId, PartitionId, RequestId, Seat};
 use crate::peer::{Refusal, Request, Response};
+use crate::persistence::cache::Cache;
 use crate::rare::{Mark, reached};
 use crate::reconfiguration::node_status::Report;
 use crate::reconfiguration::witness::Verdict;
 use crate::replica::{self, Origin, Room, bytes_in};
 use crate::wiring::ShardOut;
-use crate::wiring::shard::cache::Cache;
 use crate::wiring::shard::{Shard, Step};
 
 impl Shard {

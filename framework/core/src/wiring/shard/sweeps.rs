@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use crate::actor::{Instant, Now, Wall};
 use crate::id::PartitionId;
+use crate::persistence::cache::Cache;
 use crate::wiring::shard::Shard;
-use crate::wiring::shard::cache::Cache;
 
 /// The records that one turn examines, and the pause for clients before the next.
 const TURN_RECORDS_MAX: usize = 1_024;

@@ -20,7 +20,7 @@ use crate::storage::Change;
 const BEHIND_AFTER: Duration = Duration::from_secs(1);
 
 /// The memory used by the values of a shard's replicas, and its limit.
-pub(super) struct Cache {
+pub(crate) struct Cache {
     bytes_max: u64,
     bytes: u64,
     /// By partition.

@@ -35,7 +35,7 @@ const KEY_BYTES: usize = 3;
 
 /// The state of one replica apart from its records, and whose it is.
 #[derive(Clone, Debug)]
-pub(super) struct Estate {
+pub(crate) struct Estate {
     pub generation: u32,
     pub partitions: Partitions,
     pub partition: PartitionId,
@@ -119,7 +119,7 @@ pub fn after_gap(key: &[u8], value: &[u8]) -> Option<Bytes> {
 }
 
 /// A shard's view of its disk.
-pub(super) struct Shelves {
+pub(crate) struct Shelves {
     partitioning: Partitioning,
     /// Whether the disk has still to be told the number of shelves.
     is_untold: bool,
@@ -224,7 +224,7 @@ impl Shelves {
 }
 
 /// The estates of all of a node's shards that bear on the partitions of a ring.
-pub(super) struct Estates<'a> {
+pub(crate) struct Estates<'a> {
     ring: &'a Ring,
     own: BTreeMap<PartitionId, &'a Estate>,
     /// Those of the generation before.

@@ -32,7 +32,7 @@ enum WaitsFor {
 }
 
 /// A message that passes through the valve.
-pub(super) enum Word {
+pub(crate) enum Word {
     /// An output of the shard.
     Out(ShardOut),
     /// A replica's answer to the shard's own coordinator.
@@ -40,7 +40,7 @@ pub(super) enum Word {
 }
 
 /// A shard's persist orders, and the messages that wait for them.
-pub(super) struct Valve {
+pub(crate) struct Valve {
     durability: Durability,
     /// The number of the last order, and of the last that has changes in it.
     ordered: u64,

@@ -30,7 +30,7 @@ const TOMBSTONE_BYTES_TOO_MANY: u64 = 256 << 20;
 const WITH_IMAGES_PERCENT_MAX: u64 = 125;
 
 /// The memory that each replica uses, and the limit on the sum.
-pub(super) struct MemoryUse {
+pub(crate) struct MemoryUse {
     pub bytes_max: u64,
     hint_bytes_max: u64,
     sum: Share,

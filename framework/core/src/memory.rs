@@ -1,0 +1,4 @@
+//! A shard's memory.
+
+pub(crate) mod limit;
+pub(crate) mod quotas;
