@@ -59,7 +59,7 @@ pub use memory::{MemoryTable, Packed, PartedTable};
 pub use message::{
     ExecutedAndReplicated, Generation, In, Leader, Origin, Out, PageSource, TransferRequest, Wants,
 };
-pub use metadata::Heritage;
+pub use metadata::{Heritage, ReplicaMetadata};
 pub use page::{PAGE_BYTES_MAX, PAGE_RECORDS_MAX, bytes_in};
 pub use pull::PullState;
 pub use room::{Pressure, Room};

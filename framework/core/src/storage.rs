@@ -10,6 +10,8 @@
 
 use bytes::Bytes;
 
+pub use crate::persistence::layout::{MetadataKey, after_gap};
+
 use crate::id::PartitionId;
 use crate::key::Partitions;
 use crate::peer::Entry;

@@ -7,10 +7,12 @@
 //! and the simulator run exactly the same actors.
 
 mod control;
+mod former;
 mod shard;
 
 pub use control::{Control, ControlIn, ControlOut, ControlSettings};
-pub use shard::{Owned, Parcel, Shard, ShardIn, ShardOut, ShardSettings, ShelfKey, after_gap};
+pub use former::{Parcel, ShelfKey, after_gap};
+pub use shard::{Owned, RepartitionBatch, Shard, ShardIn, ShardOut, ShardSettings};
 
 use crate::id::{ActorId, PartitionId};
 use crate::key::Partitions;

@@ -15,7 +15,7 @@ use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, unbounded};
 use fjall::PersistMode;
 use peer_ring_core::record::{Record, RecordRef};
 use peer_ring_core::replica::Watermarks;
-use peer_ring_core::wiring::{ShelfKey, after_gap};
+use peer_ring_core::storage::{MetadataKey, after_gap};
 
 use crate::log::{self, LogEntry, LogEntryKind};
 use crate::tables::{GAP, SharedTables, Tables, WRITTEN};
@@ -139,7 +139,7 @@ impl Tables {
         for guard in self.records.iter() {
             let key = guard.key().map_err(|source| self.failed(source))?;
             let own = key.get(format::POSITION_BYTES..);
-            if let Some(own) = own.filter(|it| *it == Watermarks::KEY || ShelfKey::is_of_estate(it))
+            if let Some(own) = own.filter(|it| *it == Watermarks::KEY || MetadataKey::matches(it))
                 && let Some(Record { freshness, value: Some(value) }) = self.record(&key)?
                 && let Some(value) = after_gap(own, &value)
             {

@@ -8,8 +8,8 @@ use std::{fs, io};
 
 use peer_ring_core::key::Partitions;
 use peer_ring_core::record::RecordRef;
-use peer_ring_core::replica::{Heritage, Provenance, Watermark, Watermarks};
-use peer_ring_core::wiring::ShelfKey;
+use peer_ring_core::replica::{Provenance, ReplicaMetadata, Watermark, Watermarks};
+use peer_ring_core::storage::MetadataKey;
 use peer_ring_storage::Database;
 use peer_ring_testkit::redis::inline::Redis;
 use peer_ring_testkit::{PATIENCE, until};
@@ -301,15 +301,15 @@ fn replicas_in(release: &str, counts: impl Fn(Provenance) -> bool) -> [usize; 2]
     let database = Database::open(folder.path(), partitions).unwrap();
     for shelf in partitions.iter() {
         let note = |key: &[u8], record: RecordRef<'_>| {
-            let heritage = record.value.and_then(|value| match key {
-                Watermarks::KEY => Heritage::decode(value),
-                _ if ShelfKey::is_of_estate(key) => {
-                    ShelfKey { shelf, key: key.to_vec().into() }.heritage(value)
+            let metadata = record.value.and_then(|value| match key {
+                Watermarks::KEY => ReplicaMetadata::decode(value),
+                _ if MetadataKey::matches(key) => {
+                    MetadataKey { disk_partition: shelf, key: key.to_vec().into() }.decode(value)
                 }
                 _ => None,
             });
             count[usize::from(key != Watermarks::KEY)] +=
-                usize::from(heritage.is_some_and(|it| counts(it.provenance)));
+                usize::from(metadata.is_some_and(|it| counts(it.provenance)));
         };
         database.read(shelf, note).unwrap();
     }

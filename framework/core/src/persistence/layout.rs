@@ -1,8 +1,8 @@
-//! Shelves: a disk keeps to the partitions that its cluster was founded with.
+//! The layout of a disk: it keeps to the partitions that its cluster was founded with.
 //!
 //! A change of partitions therefore rewrites no record. Once there has been one, a shard puts each record
-//! on the **shelf** that its position has among the founding partitions. The other state of a replica, its
-//! **estate**, is one record on the shelf of its first position:
+//! in the **disk partition** that its position has among the founding partitions. The other state of a replica, its
+//! **metadata**, is one record in the disk partition of its first position:
 //!
 //! ```text
 //! key      3    the partition, big-endian; the generation modulo 2. A table key has at least 4 bytes
@@ -14,8 +14,8 @@
 //!               the watermarks, the registers and the provenance, as under `Watermarks::KEY`
 //! ```
 //!
-//! Numbers are little-endian. The estates of the generation before stay, so a node that is killed amid a
-//! switch can do it again. A node starts with one replica for each shelf, and regroups when it gets its
+//! Numbers are little-endian. The metadata of the generation before stays, so a node that is killed amid a
+//! switch can do it again. A node starts with one replica for each disk partition, and repartitions when it gets its
 //! ring.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,7 +26,7 @@ use crate::app::Apps;
 use crate::id::{Epoch, NodeId, PartitionId};
 use crate::key::Partitions;
 use crate::record::{Freshness, Record};
-use crate::replica::{Heritage, ReplicaCounts, ReplicaStore, Watermarks, imaged_key};
+use crate::replica::{ReplicaCounts, ReplicaMetadata, ReplicaStore, Watermarks, imaged_key};
 use crate::ring::{Partitioning, Ring};
 use crate::storage::{Change, PersistedPlace};
 
@@ -35,52 +35,52 @@ const KEY_BYTES: usize = 3;
 
 /// The state of one replica apart from its records, and whose it is.
 #[derive(Clone, Debug)]
-pub(crate) struct Estate {
+pub(crate) struct StoredReplicaMetadata {
     pub generation: u32,
     pub partitions: Partitions,
     pub partition: PartitionId,
     pub node: NodeId,
-    pub heritage: Heritage,
+    pub metadata: ReplicaMetadata,
 }
 
-/// Where a disk has something, for inspection.
+/// Where a disk has a replica's metadata, for inspection.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ShelfKey {
+pub struct MetadataKey {
     /// The partition, as the disk numbers it.
-    pub shelf: PartitionId,
+    pub disk_partition: PartitionId,
     /// The key.
     pub key: Bytes,
 }
 
-impl ShelfKey {
-    /// Where the estate of `partition` is, under `ring`.
+impl MetadataKey {
+    /// Where the metadata of `partition` is, under `ring`.
     #[must_use]
-    pub fn of_estate(ring: &Ring, partition: PartitionId) -> Self {
+    pub fn of(ring: &Ring, partition: PartitionId) -> Self {
         Self::under(ring.partitioning(), ring.partitions(), partition)
     }
 
-    /// Whether a disk's key is that of an estate.
+    /// Whether a disk's key is that of a replica's metadata.
     #[must_use]
-    pub fn is_of_estate(key: &[u8]) -> bool {
+    pub fn matches(key: &[u8]) -> bool {
         key.len() == KEY_BYTES
     }
 
-    /// The replica's state in the value of an estate.
+    /// Decodes the value under this key.
     #[must_use]
-    pub fn heritage(&self, value: &[u8]) -> Option<Heritage> {
-        Some(Estate::decode(&self.key, value)?.heritage)
+    pub fn decode(&self, value: &[u8]) -> Option<ReplicaMetadata> {
+        Some(StoredReplicaMetadata::decode(&self.key, value)?.metadata)
     }
 
     fn under(partitioning: Partitioning, partitions: Partitions, partition: PartitionId) -> Self {
         let [high, low] = partition.0.to_be_bytes();
         let key = Bytes::copy_from_slice(&[high, low, u8::from(partitioning.generation % 2 == 1)]);
-        Self { shelf: partitioning.founded.of(partitions.start(partition)), key }
+        Self { disk_partition: partitioning.founded.of(partitions.start(partition)), key }
     }
 }
 
-impl Estate {
+impl StoredReplicaMetadata {
     fn encode(&self) -> Bytes {
-        let place = self.heritage.place;
+        let place = self.metadata.place;
         let mut value = vec![FORMAT];
         value.put_u32_le(self.generation);
         value.put_u32_le(self.partitions.count());
@@ -88,7 +88,7 @@ impl Estate {
         value.put_u8(place.is_owner.into());
         value.put_u32_le(place.caught_up.bits());
         value.put_u32_le(place.joined.bits());
-        self.heritage.encode(value).into()
+        self.metadata.encode(value).into()
     }
 
     fn decode(mut key: &[u8], value: &[u8]) -> Option<Self> {
@@ -99,8 +99,8 @@ impl Estate {
         let (node, is_owner) = (NodeId(rest.try_get_u64_le().ok()?), rest.try_get_u8().ok()? == 1);
         let mut counts = || rest.try_get_u32_le().ok().map(ReplicaCounts::of_bits);
         let place = PersistedPlace { is_owner, caught_up: counts()?, joined: counts()? };
-        let heritage = Heritage { place, ..Heritage::decode(rest)? };
-        Some(Self { generation, partitions, partition, node, heritage })
+        let metadata = ReplicaMetadata { place, ..ReplicaMetadata::decode(rest)? };
+        Some(Self { generation, partitions, partition, node, metadata })
     }
 }
 
@@ -109,32 +109,33 @@ impl Estate {
 #[must_use]
 pub fn after_gap(key: &[u8], value: &[u8]) -> Option<Bytes> {
     if key == Watermarks::KEY {
-        let mut heritage = Heritage::decode(value)?;
-        heritage.doubt();
-        return Some(heritage.encode(Vec::new()).into());
+        let mut metadata = ReplicaMetadata::decode(value)?;
+        metadata.doubt();
+        return Some(metadata.encode(Vec::new()).into());
     }
-    let mut estate = Estate::decode(Some(key).filter(|it| ShelfKey::is_of_estate(it))?, value)?;
-    estate.heritage.doubt();
-    Some(estate.encode())
+    let mut stored =
+        StoredReplicaMetadata::decode(Some(key).filter(|it| MetadataKey::matches(it))?, value)?;
+    stored.metadata.doubt();
+    Some(stored.encode())
 }
 
 /// A shard's view of its disk.
-pub(crate) struct Shelves {
+pub(crate) struct DiskLayout {
     partitioning: Partitioning,
-    /// Whether the disk has still to be told the number of shelves.
-    is_untold: bool,
+    /// Whether the disk has still to be told the number of its partitions.
+    is_count_unwritten: bool,
     /// What it has found at its start.
-    found: Vec<Estate>,
+    found: Vec<StoredReplicaMetadata>,
     damaged: Vec<PartitionId>,
     /// Removals that the disk has still to get.
     removals: Vec<Change>,
 }
 
-impl Shelves {
+impl DiskLayout {
     pub fn new(founded: Partitions) -> Self {
         let partitioning = Partitioning { founded, generation: 0, since: Epoch::NONE };
         let (found, damaged, removals) = Default::default();
-        Self { partitioning, is_untold: false, found, damaged, removals }
+        Self { partitioning, is_count_unwritten: false, found, damaged, removals }
     }
 
     pub fn partitioning(&self) -> Partitioning {
@@ -142,28 +143,32 @@ impl Shelves {
     }
 
     pub fn follow(&mut self, ring: &Ring) {
-        self.is_untold |= ring.partitioning().founded != self.partitioning.founded;
+        self.is_count_unwritten |= ring.partitioning().founded != self.partitioning.founded;
         self.partitioning = ring.partitioning();
     }
 
-    /// Takes a record from the disk if it is an estate. Returns whether it is.
+    /// Takes a record from the disk if it is a replica's metadata. Returns whether it is.
     pub fn load(&mut self, key: &[u8], value: Option<&[u8]>) -> bool {
-        let is_estate = ShelfKey::is_of_estate(key);
-        self.found.extend(value.filter(|_| is_estate).and_then(|value| Estate::decode(key, value)));
-        is_estate
+        let is_metadata = MetadataKey::matches(key);
+        self.found.extend(
+            value
+                .filter(|_| is_metadata)
+                .and_then(|value| StoredReplicaMetadata::decode(key, value)),
+        );
+        is_metadata
     }
 
-    pub fn note_damage(&mut self, shelf: PartitionId) {
-        self.damaged.push(shelf);
+    pub fn note_damage(&mut self, disk_partition: PartitionId) {
+        self.damaged.push(disk_partition);
     }
 
-    /// The estates that it has found, and the shelves that are damaged.
-    pub fn take_found(&mut self) -> (Vec<Estate>, Vec<PartitionId>) {
+    /// The metadata that it has found, and the disk partitions that are damaged.
+    pub fn take_found(&mut self) -> (Vec<StoredReplicaMetadata>, Vec<PartitionId>) {
         (std::mem::take(&mut self.found), std::mem::take(&mut self.damaged))
     }
 
-    /// The shelf of a record of `partition`.
-    pub fn of(&self, apps: &Apps, partition: PartitionId, key: &[u8]) -> PartitionId {
+    /// The disk partition of a record of `partition`.
+    pub fn partition_of(&self, apps: &Apps, partition: PartitionId, key: &[u8]) -> PartitionId {
         let Partitioning { founded, generation, .. } = self.partitioning;
         if generation == 0 {
             partition
@@ -174,7 +179,7 @@ impl Shelves {
 
     /// Removes a record that was in `partition`, and is in no replica any more.
     pub fn remove(&mut self, apps: &Apps, partition: PartitionId, key: &[u8]) {
-        let partition = self.of(apps, partition, key);
+        let partition = self.partition_of(apps, partition, key);
         self.removals.push(Change::Removed { partition, key: Bytes::copy_from_slice(key) });
     }
 
@@ -187,7 +192,7 @@ impl Shelves {
         into: &mut Vec<Change>,
     ) -> bool {
         let Partitioning { founded, generation, .. } = self.partitioning;
-        if std::mem::take(&mut self.is_untold) {
+        if std::mem::take(&mut self.is_count_unwritten) {
             into.push(Change::Partitions(founded));
         }
         if !self.removals.is_empty() {
@@ -197,7 +202,7 @@ impl Shelves {
         if generation == 0 {
             return must_sync;
         }
-        let is_of_estate = |change: &mut Change| match change {
+        let is_metadata = |change: &mut Change| match change {
             Change::Record { key, .. } if key == Watermarks::KEY => true,
             Change::Record { partition, key, .. }
             | Change::Removed { partition, key }
@@ -205,73 +210,79 @@ impl Shelves {
             | Change::SetAside { partition, key, .. } => {
                 *partition = crate::planted!(
                     "shelved-with-its-partition",
-                    self.of(apps, *partition, key),
+                    self.partition_of(apps, *partition, key),
                     founded.of(partitions.start(*partition))
                 );
                 false
             }
             Change::Cleared(_) | Change::Place(..) | Change::Partitions(_) => true,
         };
-        if into.extract_if(first.., is_of_estate).count() > 0 {
-            let estate =
-                Estate { generation, partitions, partition, node, heritage: store.heritage() };
-            let ShelfKey { shelf, key } = ShelfKey::under(self.partitioning, partitions, partition);
-            let record = Record { freshness: Freshness::NONE, value: Some(estate.encode()) };
-            into.push(Change::Record { partition: shelf, key, record });
+        if into.extract_if(first.., is_metadata).count() > 0 {
+            let stored = StoredReplicaMetadata {
+                generation,
+                partitions,
+                partition,
+                node,
+                metadata: store.metadata(),
+            };
+            let MetadataKey { disk_partition, key } =
+                MetadataKey::under(self.partitioning, partitions, partition);
+            let record = Record { freshness: Freshness::NONE, value: Some(stored.encode()) };
+            into.push(Change::Record { partition: disk_partition, key, record });
         }
         must_sync
     }
 }
 
-/// The estates of all of a node's shards that bear on the partitions of a ring.
-pub(crate) struct Estates<'a> {
+/// The metadata from all of a node's shards that bears on the partitions of a ring.
+pub(crate) struct MetadataIndex<'a> {
     ring: &'a Ring,
-    own: BTreeMap<PartitionId, &'a Estate>,
-    /// Those of the generation before.
-    before: BTreeMap<PartitionId, &'a Estate>,
+    own: BTreeMap<PartitionId, &'a StoredReplicaMetadata>,
+    /// That of the generation before.
+    before: BTreeMap<PartitionId, &'a StoredReplicaMetadata>,
     damaged: BTreeSet<PartitionId>,
 }
 
-impl<'a> Estates<'a> {
+impl<'a> MetadataIndex<'a> {
     pub fn new(
         ring: &'a Ring,
-        all: impl Iterator<Item = &'a Estate> + Clone,
+        all: impl Iterator<Item = &'a StoredReplicaMetadata> + Clone,
         damaged: BTreeSet<PartitionId>,
     ) -> Self {
         let generation = ring.partitioning().generation;
         let of = |generation| {
-            let estates = all.clone().filter(|it| Some(it.generation) == generation);
-            estates.map(|it| (it.partition, it)).collect::<BTreeMap<_, _>>()
+            let stored = all.clone().filter(|it| Some(it.generation) == generation);
+            stored.map(|it| (it.partition, it)).collect::<BTreeMap<_, _>>()
         };
         let mut own = of(Some(generation));
         own.retain(|_, it| it.partitions == ring.partitions());
         Self { ring, own, before: of(generation.checked_sub(1)), damaged }
     }
 
-    /// The estate that `partition` had before a restart.
-    pub fn own(&self, partition: PartitionId) -> Option<&Estate> {
+    /// The metadata that `partition` had before a restart.
+    pub fn own(&self, partition: PartitionId) -> Option<&StoredReplicaMetadata> {
         self.own.get(&partition).copied()
     }
 
     /// The state of all the partitions that `partition` is made of; none if any is missing.
-    pub fn before(&self, partition: PartitionId) -> Vec<&Heritage> {
-        self.parts(partition).into_iter().map(|it| &it.heritage).collect()
+    pub fn before(&self, partition: PartitionId) -> Vec<&ReplicaMetadata> {
+        self.parts(partition).into_iter().map(|it| &it.metadata).collect()
     }
 
-    /// Whether the place in the estates of `partition` holds for `node`, which has all its records.
+    /// Whether the place in the metadata of `partition` holds for `node`, which has all its records.
     pub fn are_trusted(&self, partition: PartitionId, node: NodeId) -> bool {
-        let estates = self.own(partition).map_or_else(|| self.parts(partition), |it| vec![it]);
-        estates.iter().all(|it| it.node == node) && !self.is_damaged(partition)
+        let stored = self.own(partition).map_or_else(|| self.parts(partition), |it| vec![it]);
+        stored.iter().all(|it| it.node == node) && !self.is_damaged(partition)
     }
 
-    /// Whether a shelf with records of `partition` is damaged.
+    /// Whether a disk partition with records of `partition` is damaged.
     pub fn is_damaged(&self, partition: PartitionId) -> bool {
-        let mut shelves =
+        let mut disk_partitions =
             self.ring.partitioning().founded.across(self.ring.partitions(), partition);
-        shelves.any(|it| self.damaged.contains(&it))
+        disk_partitions.any(|it| self.damaged.contains(&it))
     }
 
-    fn parts(&self, partition: PartitionId) -> Vec<&Estate> {
+    fn parts(&self, partition: PartitionId) -> Vec<&StoredReplicaMetadata> {
         let parts = self.before.values().next().into_iter();
         let parts = parts.flat_map(|any| any.partitions.across(self.ring.partitions(), partition));
         parts.map(|it| self.before.get(&it).copied()).collect::<Option<_>>().unwrap_or_default()
@@ -288,15 +299,25 @@ mod tests {
     fn after_a_gap_no_replica_vouches_for_its_records() {
         let mark = Watermark { epoch: Epoch(1), stamp: Stamp(5) };
         let marks = Watermarks { fence: mark, complete: mark, collected: mark, ..Watermarks::NONE };
-        let mut heritage = Heritage { marks, ..Heritage::default() };
-        (heritage.provenance.generation, heritage.provenance.deleted_below) = (Epoch(1), mark);
+        let mut metadata = ReplicaMetadata { marks, ..ReplicaMetadata::default() };
+        (metadata.provenance.generation, metadata.provenance.deleted_below) = (Epoch(1), mark);
         let (partitions, partition) = (Partitions::new(2).unwrap(), PartitionId(1));
-        let estate = Estate { generation: 1, partitions, partition, node: NodeId(3), heritage };
+        let stored = StoredReplicaMetadata {
+            generation: 1,
+            partitions,
+            partition,
+            node: NodeId(3),
+            metadata,
+        };
 
-        let (own, key) = (estate.heritage.encode(Vec::new()), [0, 1, 1]);
-        let shelved = Estate::decode(&key, &after_gap(&key, &estate.encode()).unwrap()).unwrap();
-        assert_eq!((shelved.node, shelved.partitions), (estate.node, partitions));
-        for it in [Heritage::decode(&after_gap(b"", &own).unwrap()).unwrap(), shelved.heritage] {
+        let (own, key) = (stored.metadata.encode(Vec::new()), [0, 1, 1]);
+        let doubted =
+            StoredReplicaMetadata::decode(&key, &after_gap(&key, &stored.encode()).unwrap())
+                .unwrap();
+        assert_eq!((doubted.node, doubted.partitions), (stored.node, partitions));
+        for it in
+            [ReplicaMetadata::decode(&after_gap(b"", &own).unwrap()).unwrap(), doubted.metadata]
+        {
             assert_eq!(it.marks, Watermarks { complete: Watermark::NONE, ..marks });
             let crate::replica::Provenance { generation, checkpoint, deleted_below, .. } =
                 it.provenance;
@@ -305,6 +326,6 @@ mod tests {
                 (Epoch(1), Checkpoint::Unknown, Watermark::NONE)
             );
         }
-        assert_eq!(after_gap(b"a record", &estate.encode()), None);
+        assert_eq!(after_gap(b"a record", &stored.encode()), None);
     }
 }

@@ -11,8 +11,8 @@ use crate::record::{Freshness, Record, RecordRef};
 use crate::replica::accept::Acceptor;
 use crate::replica::checkpoint::stamp_of;
 use crate::replica::{
-    BUFFERED_RECORDS_MAX, Checkpoint, Heritage, ReplicaStore, Watermark, Watermarks, imaged_key,
-    replaces,
+    BUFFERED_RECORDS_MAX, Checkpoint, ReplicaMetadata, ReplicaStore, Watermark, Watermarks,
+    imaged_key, replaces,
 };
 use crate::storage::{Change, PersistedPlace};
 
@@ -36,7 +36,7 @@ impl ReplicaStore {
     /// Loads a persisted record.
     pub fn load(&mut self, key: &[u8], record: RecordRef<'_>) {
         if key == Watermarks::KEY {
-            self.take_state(record.value.and_then(Heritage::decode).unwrap_or_default());
+            self.take_state(record.value.and_then(ReplicaMetadata::decode).unwrap_or_default());
             self.acceptor.registers.0.iter_mut().for_each(Register::restart);
             self.review_doubt();
         } else if imaged_key(key).is_some() {

@@ -26,7 +26,7 @@ use crate::storage::PersistedPlace;
 
 /// The state of a replica apart from its records.
 #[derive(Clone, Debug, Default)]
-pub struct Heritage {
+pub struct ReplicaMetadata {
     /// Its place in the ring.
     pub place: PersistedPlace,
     /// Its watermarks.
@@ -37,7 +37,10 @@ pub struct Heritage {
     pub provenance: Provenance,
 }
 
-impl Heritage {
+/// The former name of [`ReplicaMetadata`].
+pub type Heritage = ReplicaMetadata;
+
+impl ReplicaMetadata {
     /// Decodes the value under [`Watermarks::KEY`], which has all but the place.
     #[must_use]
     pub fn decode(value: &[u8]) -> Option<Self> {
@@ -46,7 +49,7 @@ impl Heritage {
         Some(Self { marks, registers, provenance, ..Self::default() })
     }
 
-    /// Appends to `bytes` what [`Heritage::decode`] reads.
+    /// Appends to `bytes` what [`ReplicaMetadata::decode`] reads.
     pub(crate) fn encode(&self, mut bytes: Vec<u8>) -> Vec<u8> {
         bytes.extend_from_slice(&self.marks.encode());
         self.registers.encode(bytes, self.provenance)
@@ -104,14 +107,20 @@ impl Heritage {
 impl ReplicaStore {
     /// Its state apart from its records.
     #[must_use]
-    pub fn heritage(&self) -> Heritage {
+    pub fn metadata(&self) -> ReplicaMetadata {
         let (place, marks) = (self.place.persisted(), self.collector.marks);
-        Heritage {
+        ReplicaMetadata {
             place,
             marks,
             registers: self.acceptor.registers.clone(),
             provenance: self.provenance_to_persist(),
         }
+    }
+
+    /// The former name of [`ReplicaStore::metadata`].
+    #[must_use]
+    pub fn heritage(&self) -> ReplicaMetadata {
+        self.metadata()
     }
 
     /// Sorts about `budget` records for the `next` partitions, or gathers them into one table, and subtracts them. Returns
@@ -137,21 +146,29 @@ impl ReplicaStore {
         std::mem::replace(&mut self.table, Box::new(MemoryTable::new())).into_parted()
     }
 
-    /// Makes a new replica the heir of the records in its table, of `images`, and of `heritage`. From now on the disk
+    /// Makes a new replica the heir of the records in its table, of `images`, and of `metadata`. From now on the disk
     /// keeps its records by other partitions.
-    pub(crate) fn inherit(&mut self, mut heritage: Heritage, images: &[Packed], latest: Latest) {
-        heritage.provenance.predates_merge &= !self.table.stats().is_empty();
+    pub(crate) fn inherit(
+        &mut self,
+        mut metadata: ReplicaMetadata,
+        images: &[Packed],
+        latest: Latest,
+    ) {
+        metadata.provenance.predates_merge &= !self.table.stats().is_empty();
         self.is_shelved = true;
-        self.place.inherit(heritage.place);
-        self.take_state(heritage);
+        self.place.inherit(metadata.place);
+        self.take_state(metadata);
         images.iter().for_each(|image| self.checkpointer.keep(image.key(), image.record()));
         self.checkpointer.newest = latest.stamp;
         self.collector.want(latest.wanted);
         self.note_marks_and_registers();
     }
 
-    /// Takes all of `heritage` but the place.
-    pub(super) fn take_state(&mut self, Heritage { marks, registers, provenance, .. }: Heritage) {
+    /// Takes all of `metadata` but the place.
+    pub(super) fn take_state(
+        &mut self,
+        ReplicaMetadata { marks, registers, provenance, .. }: ReplicaMetadata,
+    ) {
         (self.collector.marks, self.collector.first_fence) = (marks, marks.fence);
         (self.acceptor.registers, self.checkpointer.provenance) = (registers, provenance);
     }
@@ -210,9 +227,9 @@ mod tests {
                 all.map(|it| Watermark { stamp: Stamp(it), ..Watermark::NONE });
             Watermarks { fence, complete, collected, ..Watermarks::NONE }
         };
-        let [one, other] =
-            [[9, 8, 2], [5, 4, 3]].map(|it| Heritage { marks: marks(it), ..Heritage::default() });
-        assert_eq!(Heritage::of(Now::default(), &[&one, &other]).marks, marks([9, 4, 2]));
+        let [one, other] = [[9, 8, 2], [5, 4, 3]]
+            .map(|it| ReplicaMetadata { marks: marks(it), ..ReplicaMetadata::default() });
+        assert_eq!(ReplicaMetadata::of(Now::default(), &[&one, &other]).marks, marks([9, 4, 2]));
     }
 
     #[test]
@@ -224,9 +241,12 @@ mod tests {
             checked_fence: Watermark { stamp: Stamp(3), ..Watermark::NONE },
             ..Provenance::default()
         };
-        let (one, other) = (Heritage { provenance, ..Heritage::default() }, Heritage::default());
+        let (one, other) = (
+            ReplicaMetadata { provenance, ..ReplicaMetadata::default() },
+            ReplicaMetadata::default(),
+        );
         for parts in [[&one, &other], [&other, &one]] {
-            let merged = Heritage::of(Now::default(), &parts).provenance;
+            let merged = ReplicaMetadata::of(Now::default(), &parts).provenance;
             assert_eq!((merged.repaired, merged.is_heir), (Stamp(7), true));
             assert_eq!(merged.checked_fence, provenance.checked_fence);
         }
@@ -237,11 +257,11 @@ mod tests {
         let [one, other] = [(9, false), (5, true)].map(|(stamp, had_registers)| {
             let deleted_below = Watermark { stamp: Stamp(stamp), ..Watermark::NONE };
             let provenance = Provenance { deleted_below, had_registers, ..Provenance::default() };
-            Heritage { provenance, ..Heritage::default() }
+            ReplicaMetadata { provenance, ..ReplicaMetadata::default() }
         });
         for parts in [[&one, &other], [&other, &one]] {
             let merged = Provenance { predates_merge: true, ..other.provenance };
-            assert_eq!(Heritage::of(Now::default(), &parts).provenance, merged);
+            assert_eq!(ReplicaMetadata::of(Now::default(), &parts).provenance, merged);
         }
     }
 }

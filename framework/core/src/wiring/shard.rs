@@ -20,10 +20,9 @@ use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap, VecDeque};
 use std::sync::Arc;
 
-pub use crate::persistence::layout::{ShelfKey, after_gap};
 pub use message::{ShardIn, ShardOut, ShardSettings};
 pub use progress::Owned;
-pub use regroup::Parcel;
+pub use regroup::RepartitionBatch;
 
 use crate::actor::{Actor, Instant, Now, Outbox, earliest};
 use crate::app::Apps;
@@ -39,8 +38,8 @@ use crate::memory::limit::MemoryUse;
 use crate::memory::quotas::Quotas;
 use crate::peer::Lane;
 use crate::persistence::cache::Cache;
-use crate::persistence::gate::Valve;
-use crate::persistence::layout::Shelves;
+use crate::persistence::gate::DurabilityGate;
+use crate::persistence::layout::DiskLayout;
 use crate::reconfiguration::witness::Trust;
 use crate::replica::{self, MemoryTable, PullState, ReplicaStore, Table, TableStats};
 use crate::ring::Ring;
@@ -49,7 +48,7 @@ use crate::wiring::shard_of;
 use eviction::Eviction;
 use gather::Gathered;
 use loads::Loads;
-use progress::Said;
+use progress::LastProgress;
 use regroup::Regrouping;
 use sorting::Sorting;
 use sweeps::Sweeps;
@@ -68,7 +67,7 @@ pub struct Shard {
     partitions: Partitions,
     regrouping: Regrouping,
     sorting: Sorting,
-    shelves: Shelves,
+    shelves: DiskLayout,
     quotas: Quotas,
     /// The counts of the replicas that it had under other partitions.
     past: TableStats,
@@ -104,9 +103,9 @@ pub struct Shard {
     counters: Counters,
     /// Whether the replicas' progress may have changed since the last report.
     has_moved: bool,
-    said: Said,
+    last_progress: LastProgress,
     /// Holds back messages until their data is persisted. `None` without persistence.
-    valve: Option<Valve>,
+    valve: Option<DurabilityGate>,
     /// `None` if eviction is off.
     cache: Option<Cache>,
     /// The partitions whose local replica has missed a write that this shard coordinated.
@@ -166,7 +165,7 @@ impl Shard {
             partitions,
             regrouping: Regrouping::default(),
             sorting: Sorting::default(),
-            shelves: Shelves::new(partitions),
+            shelves: DiskLayout::new(partitions),
             quotas: Quotas::new(&apps, shards),
             past: TableStats::default(),
             ring: None,
@@ -201,8 +200,8 @@ impl Shard {
             window: TransferWindow::default(),
             counters: Counters::default(),
             has_moved: false,
-            said: Said::default(),
-            valve: durability.map(Valve::new),
+            last_progress: LastProgress::default(),
+            valve: durability.map(DurabilityGate::new),
             cache,
             loads: Loads::default(),
             answers: Vec::new(),
@@ -271,7 +270,7 @@ impl Shard {
     #[must_use]
     pub fn recovering(&self) -> usize {
         match self.ring {
-            Some(_) => self.said.pending(),
+            Some(_) => self.last_progress.pending(),
             None => self.replicas.iter().flatten().count(),
         }
     }
@@ -531,7 +530,7 @@ impl Actor for Shard {
             self.sweeps.at,
             self.sorting.at,
             self.loads.stalls_at,
-            self.said.deadline(),
+            self.last_progress.deadline(),
         ])
     }
 

@@ -48,7 +48,8 @@ use peer_ring_core::panic::text_of;
 use peer_ring_core::storage::Change;
 use peer_ring_core::view::View;
 use peer_ring_core::wiring::{
-    Control, ControlIn, ControlOut, Parcel, Shard, ShardIn, ShardOut, ShardSettings, shard_of,
+    Control, ControlIn, ControlOut, RepartitionBatch, Shard, ShardIn, ShardOut, ShardSettings,
+    shard_of,
 };
 use peer_ring_proto::flight::{
     Digest, Digested, FlightError, Recording, TurnEntry, TurnInput, TurnOutcome,
@@ -69,7 +70,7 @@ pub struct Replay {
     /// The number of views that each shard has received.
     given: Vec<usize>,
     /// The parcels that shards have sent, each with its receiver.
-    parcels: Vec<(u8, Box<Parcel>)>,
+    parcels: Vec<(u8, Box<RepartitionBatch>)>,
     scratch: Vec<u8>,
 }
 

@@ -4,9 +4,9 @@ use peer_ring_core::change::Registers;
 use peer_ring_core::id::PartitionId;
 use peer_ring_core::key::Key;
 use peer_ring_core::record::Record;
-use peer_ring_core::replica::Heritage;
-use peer_ring_core::storage::{Load, Loaded};
-use peer_ring_core::wiring::{ShardIn, ShelfKey};
+use peer_ring_core::replica::ReplicaMetadata;
+use peer_ring_core::storage::{Load, Loaded, MetadataKey};
+use peer_ring_core::wiring::ShardIn;
 
 use crate::world::World;
 use crate::world::event::{Event, NodeEvent, NodeIndex};
@@ -39,23 +39,22 @@ impl World {
     /// The same for the partition in which `node` has `key`.
     #[must_use]
     pub fn persisted_registers_at(&self, node: NodeIndex, key: Key) -> Registers {
-        self.persisted_heritage(node, key).registers
+        self.persisted_metadata(node, key).registers
     }
 
-    pub(super) fn persisted_heritage(&self, node: NodeIndex, key: Key) -> Heritage {
+    pub(super) fn persisted_metadata(&self, node: NodeIndex, key: Key) -> ReplicaMetadata {
         let Node { disk, life, .. } = &self.nodes[node.at()];
         let value = |shelf, key: &[u8]| disk.as_ref()?.persisted(shelf, key)?.value.as_ref();
         let ring = life.as_ref().and_then(|life| life.shards[0].ring());
-        let heritage = match ring.filter(|ring| ring.partitioning().generation > 0) {
+        let metadata = match ring.filter(|ring| ring.partitioning().generation > 0) {
             Some(ring) => {
-                let estate = ShelfKey::of_estate(ring, ring.partition(key));
-                value(estate.shelf, &estate.key).and_then(|value| estate.heritage(value))
+                let stored = MetadataKey::of(ring, ring.partition(key));
+                value(stored.disk_partition, &stored.key).and_then(|value| stored.decode(value))
             }
-            None => {
-                value(self.cluster.ring.partitions.of(key), b"").and_then(|it| Heritage::decode(it))
-            }
+            None => value(self.cluster.ring.partitions.of(key), b"")
+                .and_then(|it| ReplicaMetadata::decode(it)),
         };
-        heritage.unwrap_or_default()
+        metadata.unwrap_or_default()
     }
 
     /// Where disks have the record under a table key of `partition`.

@@ -113,7 +113,7 @@ impl World {
             Some((partition, fence))
                 if self.keeps_records() && self.still_votes(node, partition, message.epoch) =>
             {
-                let kept = self.persisted_heritage(node, self.partitions().start(partition));
+                let kept = self.persisted_metadata(node, self.partitions().start(partition));
                 fences::check_kept(node, fence, kept.provenance.checked_fence)
             }
             Some(_) | None => Ok(()),

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use crate::actor::{Now, Outbox};
 use crate::id::PartitionId;
 use crate::key::Partitions;
-use crate::persistence::gate::{Valve, Word};
+use crate::persistence::gate::{DurabilityGate, HeldMessage};
 use crate::reconfiguration::witness::{Trust, Verdict};
 use crate::record::RecordRef;
 use crate::replica;
@@ -98,7 +98,7 @@ impl Shard {
     /// since they were persisted in the batch that was accepted.
     #[must_use]
     pub fn awaits_disk(&self) -> bool {
-        self.valve.as_ref().is_some_and(Valve::holds_any)
+        self.valve.as_ref().is_some_and(DurabilityGate::holds_any)
     }
 
     /// Marks a replica that may have changes to persist.
@@ -116,7 +116,7 @@ impl Shard {
             if let Some(time) = valve.end_timing(now.tick, number) {
                 self.coordinator.sample_disk(time);
             }
-            valve.kept(number, out, |answer| steps.push_back(Step::Coordinator(answer)));
+            valve.persisted(number, out, |answer| steps.push_back(Step::Coordinator(answer)));
         }
     }
 
@@ -155,8 +155,8 @@ impl Shard {
         if let Some(cache) = &mut self.cache {
             cache.ordered(now.tick, valve.next_number(), &changes);
         }
-        let answers = self.answers.drain(..).map(Word::Answer);
-        let words = said.drain().map(Word::Out).chain(answers);
+        let answers = self.answers.drain(..).map(HeldMessage::Answer);
+        let words = said.drain().map(HeldMessage::Out).chain(answers);
         let steps = &mut self.steps;
         let hear = |answer| steps.push_back(Step::Coordinator(answer));
         valve.pass((changes, must_sync), words, out, hear);

@@ -74,7 +74,10 @@ impl Shard {
         let (number, layout_epoch) = (self.loads.last, self.layout_epoch(partition));
         let mut by_shelf = BTreeMap::<_, Vec<_>>::new();
         for key in keys {
-            by_shelf.entry(self.shelves.of(&self.apps, partition, &key)).or_default().push(key);
+            by_shelf
+                .entry(self.shelves.partition_of(&self.apps, partition, &key))
+                .or_default()
+                .push(key);
         }
         let waiting = Waiting { partition, layout_epoch, input, pinned, shelves: by_shelf.len() };
         self.loads.waiting.insert(number, waiting);

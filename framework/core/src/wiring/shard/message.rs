@@ -14,7 +14,7 @@ use crate::reconfiguration::node_status::Report;
 use crate::replica::Loss;
 use crate::storage::{self, Durability};
 use crate::view::View;
-use crate::wiring::Parcel;
+use crate::wiring::RepartitionBatch;
 
 /// A shard's settings.
 pub struct ShardSettings {
@@ -96,7 +96,7 @@ pub enum ShardIn {
     /// The result of a [`ShardOut::Load`].
     Loaded(storage::Loaded),
     /// Another shard of this node has sent a [`ShardOut::Parcel`].
-    Parcel(Box<Parcel>),
+    Parcel(Box<RepartitionBatch>),
 }
 
 /// A shard's outputs.
@@ -137,7 +137,7 @@ pub enum ShardOut {
         /// Which shard.
         to: u8,
         /// Its share of this shard's records.
-        parcel: Box<Parcel>,
+        parcel: Box<RepartitionBatch>,
     },
     /// Answer a caller.
     Reply {

@@ -6,7 +6,7 @@ use crate::actor::{Instant, Now, Outbox};
 use crate::handoff::transfer::{Counters, Kind, Transfer};
 use crate::id::{PartitionId, Seat};
 use crate::persistence::cache::Cache;
-use crate::persistence::gate::Valve;
+use crate::persistence::gate::DurabilityGate;
 use crate::rare::{Mark, switched_on};
 use crate::reconfiguration::node_status::{Progress, Report};
 use crate::wiring::ShardOut;
@@ -21,14 +21,14 @@ const PROGRESS_PAUSE: Duration = Duration::from_millis(50);
 
 /// The last report, and when the next may be due.
 #[derive(Default)]
-pub(super) struct Said {
+pub(super) struct LastProgress {
     progress: Progress,
     bytes_at: Option<Instant>,
     /// The last order with changes, when records were last reported as written.
     written: u64,
 }
 
-impl Said {
+impl LastProgress {
     /// The number of replicas that still lacked data at the last report.
     pub fn pending(&self) -> usize {
         self.progress.pending as usize
@@ -136,29 +136,30 @@ impl Shard {
     /// periodically while the shard is active.
     pub(super) fn report(&mut self, now: Now, out: &mut Outbox<ShardOut>) {
         if self.ring.is_none() {
-            self.said.bytes_at = None;
+            self.last_progress.bytes_at = None;
             return;
         }
-        let is_due = self.said.bytes_at.is_some_and(|at| at <= now.tick);
+        let is_due = self.last_progress.bytes_at.is_some_and(|at| at <= now.tick);
         let is_costly = self.replicas.len() > PARTITIONS_AT_ONCE_MAX
-            && self.said.progress.epoch == self.epoch();
+            && self.last_progress.progress.epoch == self.epoch();
         if self.has_moved && is_costly && !is_due {
             let soon = now.tick + PROGRESS_PAUSE;
-            self.said.bytes_at = Some(self.said.bytes_at.map_or(soon, |at| at.min(soon)));
+            self.last_progress.bytes_at =
+                Some(self.last_progress.bytes_at.map_or(soon, |at| at.min(soon)));
         } else if is_due || self.has_moved {
             self.has_moved = false;
-            self.said.bytes_at = None;
+            self.last_progress.bytes_at = None;
             let mut progress = self.progress();
             progress.has_too_many_tombstones |= cfg!(feature = "simulation")
                 && self.ring.as_ref().is_some_and(|ring| ring.has_generations())
                 && self.coordinator.sees_a_peer_down()
                 && switched_on(Mark::EvictedEarly);
-            if progress != self.said.progress {
-                self.said.progress = progress;
+            if progress != self.last_progress.progress {
+                self.last_progress.progress = progress;
                 out.push(ShardOut::Report(Report::Progress(progress)));
             }
-            let written = self.valve.as_ref().map_or(0, Valve::last_change);
-            if std::mem::replace(&mut self.said.written, written) != written
+            let written = self.valve.as_ref().map_or(0, DurabilityGate::last_change);
+            if std::mem::replace(&mut self.last_progress.written, written) != written
                 && self.ring.as_ref().is_some_and(|ring| ring.is_finalized())
             {
                 out.push(ShardOut::Report(Report::Written));
@@ -168,8 +169,8 @@ impl Shard {
 
     /// Schedules a size check after an event that may have changed the replicas' size.
     pub(super) fn look_at_bytes_later(&mut self, now: Now) {
-        if self.said.bytes_at.is_none() {
-            self.said.bytes_at = Some(now.tick + BYTES_PAUSE);
+        if self.last_progress.bytes_at.is_none() {
+            self.last_progress.bytes_at = Some(now.tick + BYTES_PAUSE);
         }
     }
 }

@@ -21,9 +21,9 @@ use crate::handoff::outgoing::OutgoingHandoff;
 use crate::handoff::poll::HintPoll;
 use crate::id::{ActorId, Epoch, NodeId, PartitionId};
 use crate::memory::quotas::Quotas;
-use crate::persistence::layout::{Estate, Estates};
+use crate::persistence::layout::{MetadataIndex, StoredReplicaMetadata};
 use crate::rare::{Mark, reached};
-use crate::replica::{Grid, Heritage, Packed, Part, PartedTable, TableStats, imaged_key};
+use crate::replica::{Grid, Packed, Part, PartedTable, ReplicaMetadata, TableStats, imaged_key};
 use crate::ring::{Ring, Tenure};
 use crate::storage::PersistedPlace;
 use crate::wiring::shard::sweeps::Sweeps;
@@ -36,7 +36,7 @@ const RECEIPT_COPIES_MAX: usize = 16_384;
 
 /// What one shard gives another when their partitions change.
 #[derive(Debug)]
-pub struct Parcel {
+pub struct RepartitionBatch {
     /// The shard that gives it.
     pub from: u8,
     /// The epoch of the ring that it is for.
@@ -44,7 +44,7 @@ pub struct Parcel {
     /// The records of the receiver's partitions.
     records: BTreeMap<PartitionId, Share>,
     /// The state of all the giver's replicas, and what it has found on its disk.
-    estates: Arc<[Estate]>,
+    estates: Arc<[StoredReplicaMetadata]>,
     /// The giver's shelves that are damaged.
     damaged: Vec<PartitionId>,
 }
@@ -58,7 +58,7 @@ struct Share {
     loose: Vec<Packed>,
 }
 
-impl Parcel {
+impl RepartitionBatch {
     /// Moves its contents into a new parcel.
     #[must_use]
     pub fn take(&mut self) -> Self {
@@ -72,7 +72,7 @@ impl Parcel {
 #[derive(Default)]
 pub(super) struct Regrouping {
     /// The parcels that have come. They may come before the ring.
-    parcels: Vec<Parcel>,
+    parcels: Vec<RepartitionBatch>,
     /// The inputs that wait, from the view with the new ring on.
     held: VecDeque<ShardIn>,
     /// The refusals that the coordinator hears once it has the new ring.
@@ -119,7 +119,7 @@ impl Shard {
         if !was_waiting {
             self.give_away(now, &ring, out);
         }
-        let is_due = |parcel: &Parcel| parcel.epoch == ring.epoch();
+        let is_due = |parcel: &RepartitionBatch| parcel.epoch == ring.epoch();
         if self.regrouping.parcels.iter().filter(|it| is_due(it)).count()
             == usize::from(self.shards)
         {
@@ -140,8 +140,14 @@ impl Shard {
         for (partition, store) in self.partitions.iter().zip(&mut self.replicas) {
             let Some(store) = store else { continue };
             let generation = self.shelves.partitioning().generation;
-            let (partitions, heritage) = (self.partitions, store.heritage());
-            estates.push(Estate { generation, partitions, partition, node: self.node, heritage });
+            let (partitions, metadata) = (self.partitions, store.metadata());
+            estates.push(StoredReplicaMetadata {
+                generation,
+                partitions,
+                partition,
+                node: self.node,
+                metadata,
+            });
             let (parts, loose) = store.divide(ring.partitions());
             for (heir, part) in parts {
                 records[shard_of(heir)].entry(heir).or_default().parts.push((partition, part));
@@ -164,16 +170,16 @@ impl Shard {
             }
             self.past.add(TableStats { hint_bytes: 0, ..store.stats() });
         }
-        for Estate { partitions, heritage, .. } in &mut estates {
+        for StoredReplicaMetadata { partitions, metadata, .. } in &mut estates {
             let heirs = ring.partitions().count().div_ceil(partitions.count()) as usize;
-            for register in heritage.registers.0.iter_mut().filter(|_| heirs > 1) {
+            for register in metadata.registers.0.iter_mut().filter(|_| heirs > 1) {
                 register.receipts.trim(RECEIPT_COPIES_MAX / heirs);
             }
         }
         let (from, epoch, estates) = (self.index, ring.epoch(), Arc::from(estates));
         for (to, records) in (0..).zip(records) {
             let (estates, damaged) = (Arc::clone(&estates), damaged.clone());
-            let parcel = Parcel { from, epoch, records, estates, damaged };
+            let parcel = RepartitionBatch { from, epoch, records, estates, damaged };
             match to == from {
                 true => self.regrouping.parcels.push(parcel),
                 false => out.push(ShardOut::Parcel { to, parcel: parcel.into() }),
@@ -185,14 +191,14 @@ impl Shard {
         &mut self,
         now: Now,
         ring: &Ring,
-        mut parcels: Vec<Parcel>,
+        mut parcels: Vec<RepartitionBatch>,
         out: &mut Outbox<ShardOut>,
     ) {
         let before = self.partitions;
         self.begin_anew(ring);
         let estates: Vec<_> = parcels.iter().map(|parcel| Arc::clone(&parcel.estates)).collect();
         let damaged = parcels.iter().flat_map(|parcel| parcel.damaged.iter().copied()).collect();
-        let estates = Estates::new(ring, estates.iter().flat_map(|it| it.iter()), damaged);
+        let estates = MetadataIndex::new(ring, estates.iter().flat_map(|it| it.iter()), damaged);
         let has_place = self.is_restored || self.ring.is_some();
         for partition in ring.partitions().iter() {
             if !self.hosts(partition) {
@@ -215,13 +221,13 @@ impl Shard {
             }
             if ring.partitioning().generation > 0 {
                 let own = estates.own(partition);
-                let heritage = match own {
-                    Some(estate) => estate.heritage.clone(),
-                    None => Heritage::of(now, &estates.before(partition)),
+                let metadata = match own {
+                    Some(estate) => estate.metadata.clone(),
+                    None => ReplicaMetadata::of(now, &estates.before(partition)),
                 };
                 let is_trusted = has_place && estates.are_trusted(partition, self.node);
-                let place = if is_trusted { heritage.place } else { PersistedPlace::default() };
-                store.inherit(Heritage { place, ..heritage }, &images, latest);
+                let place = if is_trusted { metadata.place } else { PersistedPlace::default() };
+                store.inherit(ReplicaMetadata { place, ..metadata }, &images, latest);
                 if own.is_none()
                     && self.has_missed_the_pause(ring)
                     && let Some(loss) = store.disinherit()

@@ -37,7 +37,7 @@ fn doubts_after_damage(cluster: &mut Cluster, ring: Ring) -> bool {
     });
     cluster.decide(ring);
     let mut replicas = cluster.shard("a").replicas();
-    replicas.any(|(_, it)| it.heritage().provenance.checkpoint == Checkpoint::Unknown)
+    replicas.any(|(_, it)| it.metadata().provenance.checkpoint == Checkpoint::Unknown)
 }
 
 #[test]

@@ -9,9 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use peer_ring_core::id::PartitionId;
 use peer_ring_core::record::Record;
-use peer_ring_core::storage::{Change, Order, PersistedPlace};
-
-use peer_ring_core::wiring::ShelfKey;
+use peer_ring_core::storage::{Change, MetadataKey, Order, PersistedPlace};
 
 use crate::world::random::Stream;
 use crate::world::time::Time;
@@ -52,7 +50,7 @@ impl DiskContents {
     fn take(&mut self, change: Change) {
         match change {
             Change::Record { partition, key, record } => {
-                self.has_estates |= ShelfKey::is_of_estate(&key);
+                self.has_estates |= MetadataKey::matches(&key);
                 self.records.insert((partition, key), record);
             }
             Change::Removed { partition, key } => {

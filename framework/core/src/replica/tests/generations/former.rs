@@ -15,11 +15,11 @@ impl World {
         let (sorted, loose) = self.store.divide(partitions);
         let latest;
         (next.store.table, latest) = PartedTable::join((grid, apps), sorted, loose);
-        let mut part = self.store.heritage();
+        let mut part = self.store.metadata();
         if !next.ring.has_replica(PartitionId(0), seat) {
             part.place = Default::default();
         }
-        next.store.inherit(Heritage::of(self.now, &vec![&part; parts]), &[], latest);
+        next.store.inherit(ReplicaMetadata::of(self.now, &vec![&part; parts]), &[], latest);
         next.tell(In::Ring(ring));
         next
     }
@@ -113,14 +113,16 @@ fn that_records_predate_a_merge_is_persisted_and_inherited() {
     let changes = former.store.changes.iter().flatten();
     let last = changes.filter_map(|it| match it {
         Change::Record { key, record, .. } if key.is_empty() => {
-            Heritage::decode(record.value.as_ref()?)
+            ReplicaMetadata::decode(record.value.as_ref()?)
         }
         _ => None,
     });
     let persisted = last.last().unwrap();
     assert!(persisted.provenance.predates_merge);
     assert!(
-        Heritage::of(former.now, &[&Heritage::default(), &persisted]).provenance.predates_merge
+        ReplicaMetadata::of(former.now, &[&ReplicaMetadata::default(), &persisted])
+            .provenance
+            .predates_merge
     );
     let ring = former.ring.clone();
     assert!(former.passed_on(3, 1, ring).store.provenance().predates_merge);
@@ -181,7 +183,7 @@ fn without_generations_a_replica_notes_only_a_merge_and_keeps_its_agreed_records
 
 #[test]
 fn a_merge_is_noted_if_all_parts_are_outsiders_or_any_has_noted_one() {
-    let outsider = Heritage::default();
+    let outsider = ReplicaMetadata::default();
     let (mut owner, mut joined, mut noted) = (outsider.clone(), outsider.clone(), outsider.clone());
     (owner.place.is_owner, joined.place.joined) = (true, ReplicaCounts::ALL);
     noted.provenance.predates_merge = true;
@@ -191,7 +193,7 @@ fn a_merge_is_noted_if_all_parts_are_outsiders_or_any_has_noted_one() {
         ([&joined, &joined], false),
         ([&owner, &noted], true),
     ] {
-        assert_eq!(Heritage::of(Now::default(), &parts).provenance.predates_merge, predates);
+        assert_eq!(ReplicaMetadata::of(Now::default(), &parts).provenance.predates_merge, predates);
     }
 }
 
@@ -199,8 +201,8 @@ fn a_merge_is_noted_if_all_parts_are_outsiders_or_any_has_noted_one() {
 fn a_replica_without_records_persists_nothing_about_a_merge() {
     let mut empty = World::former(1);
     empty.tell(In::Drop);
-    let part = empty.store.heritage();
-    empty.store.inherit(Heritage::of(empty.now, &[&part, &part]), &[], Latest::default());
+    let part = empty.store.metadata();
+    empty.store.inherit(ReplicaMetadata::of(empty.now, &[&part, &part]), &[], Latest::default());
     assert!(!empty.store.provenance().predates_merge);
 }
 

@@ -221,10 +221,10 @@ fn an_heir_that_goes_back_without_its_batch_keeps_the_ballot_and_claims_none_of_
 
 #[test]
 fn a_doubt_leaves_the_votes() {
-    let mut heritage = outbid_owner().store.heritage();
-    let before = heritage.registers.clone();
-    heritage.doubt();
-    assert_eq!(heritage.registers, before);
+    let mut metadata = outbid_owner().store.metadata();
+    let before = metadata.registers.clone();
+    metadata.doubt();
+    assert_eq!(metadata.registers, before);
 }
 
 /// An owner that is whole with a record that it has only pulled.

@@ -171,7 +171,7 @@ fn the_disk_knows_no_whole_state_from_the_moment_that_the_exchange_is_off() {
     world.store.note_marks_and_registers();
     world.store.collect_after(None);
     world.adopt(world.ring.hold(Wall(2), true));
-    assert_eq!(world.store.heritage().provenance.checkpoint, Checkpoint::Unknown);
+    assert_eq!(world.store.metadata().provenance.checkpoint, Checkpoint::Unknown);
     assert!(!world.restarted().is_whole());
 }
 
