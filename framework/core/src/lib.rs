@@ -121,9 +121,10 @@
 //! | deciding the next ring | [`reconfiguration`], [`identity`] |
 //! | commands that decide | [`change`] |
 //! | how records move | [`handoff`] |
-//! | persistence | [`storage`] |
+//! | the orders to a disk | [`storage`] |
 //! | the app interface | [`app`] |
 //! | the other actors | [`membership`], [`coordinator`], [`replica`] |
+//! | a shard's other parts, which are private | `persistence`, `memory`, `repartition` |
 //! | the actors, connected | [`wiring`] |
 //! | test support | [`rare`], [`planted!`], [`panic`](mod@panic) |
 
@@ -161,6 +162,7 @@ pub mod quorum;
 pub mod rare;
 pub mod reconfiguration;
 pub mod record;
+mod repartition;
 #[doc(hidden)]
 pub mod replica;
 pub mod ring;

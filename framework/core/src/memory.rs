@@ -1,4 +1,116 @@
-//! A shard's memory.
+//! Memory: how much a shard's records take, and which of them must go.
+//!
+//! The [`limit`] bounds all records, and [`quotas`] bound groups of them. [`eviction`] deletes keys of caches to stay within
+//! both, and [`sweeps`] remove expired values. Values that are only evicted to the disk belong to [`crate::persistence`].
 
-pub(crate) mod limit;
-pub(crate) mod quotas;
+mod eviction;
+mod limit;
+mod quotas;
+mod sweeps;
+
+use std::sync::Arc;
+
+use crate::actor::Now;
+use crate::app::Apps;
+use crate::id::PartitionId;
+use crate::key::Partitions;
+use crate::reconfiguration::node_status::Capacity;
+use crate::replica::{Groups, LocalReplicas, Pressure, ReplicaStore};
+use eviction::Eviction;
+use limit::MemoryUse;
+use quotas::Quotas;
+use sweeps::Sweeps;
+
+/// The account of a shard's memory.
+pub(crate) struct Memory {
+    usage: MemoryUse,
+    quotas: Quotas,
+    eviction: Eviction,
+    sweeps: Sweeps,
+}
+
+impl Memory {
+    /// No records, and no limit but that on hints, for one of so many `shards`.
+    pub fn new(apps: &Apps, shards: u8, partitions: Partitions, hint_bytes_max: u64) -> Self {
+        let count = partitions.count() as usize;
+        Self {
+            usage: MemoryUse::new(count, hint_bytes_max),
+            quotas: Quotas::new(apps, shards),
+            eviction: Eviction::new(apps.cache_prefixes()),
+            sweeps: Sweeps::new(count),
+        }
+    }
+
+    /// Sets the bytes that the shard's records may take.
+    pub fn set_limit(&mut self, bytes: u64) {
+        self.usage.bytes_max = bytes;
+    }
+
+    /// Follows new definitions of the apps' caches and quotas. Returns whether the replicas must be [attached](Self::attach)
+    /// again.
+    pub fn define(&mut self, apps: &Apps, shards: u8) -> bool {
+        self.eviction = Eviction::new(apps.cache_prefixes());
+        let quotas = Quotas::new(apps, shards);
+        let has_other_quotas = !quotas.is_like(&self.quotas);
+        if has_other_quotas {
+            self.quotas = quotas;
+        }
+        has_other_quotas
+    }
+
+    /// Forgets the old replicas, for those of the partitions that `replicas` has now.
+    pub fn repartition(&mut self, apps: &Apps, replicas: &LocalReplicas) {
+        let count = replicas.partitions().count() as usize;
+        self.usage.repartition(count);
+        self.quotas = Quotas::new(apps, replicas.shards());
+        self.eviction.rewind();
+        self.sweeps = Sweeps::new(count);
+    }
+
+    /// Has a replica count the bytes of each group with a quota.
+    pub fn attach(&self, store: &mut ReplicaStore) {
+        store.meter(self.quotas.groups());
+    }
+
+    /// Takes account of a replica that may have changed. Its values are left out if a cache bounds them. Returns whether the
+    /// tombstones have just become [too many](Self::has_too_many_tombstones).
+    #[inline]
+    pub fn count(
+        &mut self,
+        now: Now,
+        partition: PartitionId,
+        store: &mut ReplicaStore,
+        has_cache: bool,
+    ) -> bool {
+        let has_news = self.usage.count(partition, store, has_cache);
+        self.quotas.count(store);
+        self.sweeps.note(now, partition, store.first_expiry());
+        has_news
+    }
+
+    /// What replicas may add, while the cache holds so many bytes.
+    #[inline]
+    pub fn pressure(&self, cached_bytes: u64) -> Pressure {
+        self.usage.pressure(cached_bytes)
+    }
+
+    /// The groups that must not grow.
+    #[inline]
+    pub fn full_groups(&self) -> Option<&Arc<Groups>> {
+        self.quotas.full()
+    }
+
+    /// The memory of the records that stay, and its limit. `cached_bytes` is `None` if all values stay in memory.
+    pub fn capacity(&self, cached_bytes: Option<u64>) -> Capacity {
+        match cached_bytes {
+            // The bytes of a group include the values that are only on disk, which `used` leaves out.
+            Some(bytes) => self.usage.capacity(0, bytes),
+            None => self.usage.capacity(self.quotas.evictable_bytes(), 0),
+        }
+    }
+
+    /// Whether collection can no longer wait for an owner that is down.
+    pub fn has_too_many_tombstones(&self) -> bool {
+        self.usage.has_too_many_tombstones()
+    }
+}

@@ -27,6 +27,7 @@ mod generation;
 mod groups;
 mod hints;
 mod lapse;
+mod local;
 mod memory;
 mod message;
 mod metadata;
@@ -54,6 +55,7 @@ pub use digest::digest;
 pub(crate) use displaced::Displaced;
 pub use generation::Loss;
 pub use groups::Groups;
+pub(crate) use local::LocalReplicas;
 pub(crate) use memory::{Grid, Latest, Part};
 pub use memory::{MemoryTable, Packed, PartedTable};
 pub use message::{

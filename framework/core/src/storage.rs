@@ -10,7 +10,7 @@
 
 use bytes::Bytes;
 
-pub use crate::persistence::layout::{MetadataKey, after_gap};
+pub use crate::persistence::{MetadataKey, after_gap};
 
 use crate::id::PartitionId;
 use crate::key::Partitions;

@@ -12,7 +12,9 @@ mod shard;
 
 pub use control::{Control, ControlIn, ControlOut, ControlSettings};
 pub use former::{Parcel, ShelfKey, after_gap};
-pub use shard::{Owned, RepartitionBatch, Shard, ShardIn, ShardOut, ShardSettings};
+pub use shard::{Owned, Shard, ShardIn, ShardOut, ShardSettings};
+
+pub use crate::repartition::RepartitionBatch;
 
 use crate::id::{ActorId, PartitionId};
 use crate::key::Partitions;

@@ -30,7 +30,7 @@ const TOMBSTONE_BYTES_TOO_MANY: u64 = 256 << 20;
 const WITH_IMAGES_PERCENT_MAX: u64 = 125;
 
 /// The memory that each replica uses, and the limit on the sum.
-pub(crate) struct MemoryUse {
+pub(super) struct MemoryUse {
     pub bytes_max: u64,
     hint_bytes_max: u64,
     sum: Share,
@@ -60,7 +60,7 @@ impl MemoryUse {
     }
 
     /// Forgets all replicas, for so many new ones.
-    pub fn regroup(&mut self, partitions: usize) {
+    pub fn repartition(&mut self, partitions: usize) {
         (self.sum, self.by_partition) = (Share::default(), vec![Share::default(); partitions]);
     }
 

@@ -10,7 +10,7 @@ use crate::app::{Apps, Quota};
 use crate::replica::{Groups, ReplicaStore};
 
 /// A shard's quotas, and how much of each is used.
-pub(crate) struct Quotas {
+pub(super) struct Quotas {
     quotas: Vec<Quota>,
     groups: Arc<Groups>,
     /// By group.

@@ -20,7 +20,7 @@ use crate::storage::Change;
 const BEHIND_AFTER: Duration = Duration::from_secs(1);
 
 /// The memory used by the values of a shard's replicas, and its limit.
-pub(crate) struct Cache {
+pub(super) struct Cache {
     bytes_max: u64,
     bytes: u64,
     /// By partition.
@@ -52,7 +52,7 @@ impl Cache {
     }
 
     /// Forgets all replicas, for so many new ones.
-    pub fn regroup(&mut self, partitions: usize) {
+    pub fn repartition(&mut self, partitions: usize) {
         (self.shares, self.bytes, self.hand) = (vec![Share::default(); partitions], 0, 0);
     }
 

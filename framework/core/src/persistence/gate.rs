@@ -32,7 +32,7 @@ enum WaitsFor {
 }
 
 /// A message that passes through the gate.
-pub(crate) enum HeldMessage {
+pub(super) enum HeldMessage {
     /// An output of the shard.
     Out(ShardOut),
     /// A replica's answer to the shard's own coordinator.
@@ -40,7 +40,7 @@ pub(crate) enum HeldMessage {
 }
 
 /// A shard's persist orders, and the messages that wait for them.
-pub(crate) struct DurabilityGate {
+pub(super) struct DurabilityGate {
     durability: Durability,
     /// The number of the last order, and of the last that has changes in it.
     ordered: u64,

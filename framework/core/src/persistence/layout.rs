@@ -120,7 +120,7 @@ pub fn after_gap(key: &[u8], value: &[u8]) -> Option<Bytes> {
 }
 
 /// A shard's view of its disk.
-pub(crate) struct DiskLayout {
+pub(super) struct DiskLayout {
     partitioning: Partitioning,
     /// Whether the disk has still to be told the number of its partitions.
     is_count_unwritten: bool,

@@ -16,7 +16,7 @@
 //! Partitions are ranges of positions. A **split** gives each part the list of the whole, so it has no
 //! first part. A **merge** first moves neighbours to the same owners. A number that is neither a multiple
 //! nor a divisor is reached by a split to the least common multiple, and a merge. Each node sorts its records
-//! before the pause, and regroups them at the switch (`wiring/shard/regroup.rs`).
+//! before the pause, and regroups them at the switch (`repartition.rs`).
 //!
 //! # Replica counts and quorums
 //!

@@ -2,10 +2,8 @@
 
 use std::time::Duration;
 
-use crate::memory::quotas::Quotas;
 use crate::ring::Ring;
 use crate::wiring::shard::Shard;
-use crate::wiring::shard::eviction::Eviction;
 
 impl Shard {
     /// Gives the definitions of `ring` to all copies of the apps, if they are new.
@@ -17,19 +15,15 @@ impl Shard {
         self.defined_at = ring.defined_at();
         self.apps.define(definitions);
         self.coordinator.set_apps(self.apps.clone());
-        self.eviction = Eviction::new(self.apps.cache_prefixes());
         self.replica_counts = self.apps.replica_counts();
         self.incoming.know(self.replica_counts.iter().copied());
-        let (quotas, hint_window) = (Quotas::new(&self.apps, self.shards), self.hint_window());
-        let has_other_quotas = !quotas.is_like(&self.quotas);
-        if has_other_quotas {
-            self.quotas = quotas;
-        }
-        for store in self.replicas.iter_mut().flatten() {
+        let has_other_quotas = self.memory.define(&self.apps, self.replicas.shards());
+        let hint_window = self.hint_window();
+        for (_, store) in self.replicas.iter_mut() {
             store.set_apps(&self.apps);
             store.take_hints_for(hint_window);
             if has_other_quotas {
-                store.meter(self.quotas.groups());
+                self.memory.attach(store);
             }
         }
     }

@@ -20,8 +20,7 @@ impl Shard {
         if crate::planted!("misses-are-forgotten") {
             return;
         }
-        let own: Vec<_> = self.partitions.iter().filter(|partition| self.has(*partition)).collect();
-        for partition in own {
+        for partition in self.replicas.hosted() {
             let owners = before.owners(partition, before.replicas());
             let has_shared = |seat: &Seat| {
                 owners.contains(seat) || self.former_owners.contains(&(*seat, partition))
@@ -49,8 +48,7 @@ impl Shard {
         if crate::planted!("misses-are-forgotten") {
             return;
         }
-        let own: Vec<_> = self.partitions.iter().filter(|partition| self.has(*partition)).collect();
-        for partition in own {
+        for partition in self.replicas.hosted() {
             if ring.owners(partition, ring.replicas()).contains(&self.seat) {
                 self.compare_both_ways(ring, partition);
             }

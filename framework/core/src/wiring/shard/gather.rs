@@ -40,8 +40,8 @@ impl Shard {
             _ => false,
         };
         // Evictions keep pace with the writes only if they come between any two.
-        let evicts = self.cache.is_some() || self.eviction.is_on();
-        is_of_a_command && !evicts && !self.regrouping.is_waiting()
+        let evicts = self.persistence.has_cache() || self.memory.evicts_keys();
+        is_of_a_command && !evicts && !self.repartitioning.is_waiting()
     }
 
     pub(super) fn put_off(&mut self, now: Now, input: ShardIn, out: &mut Outbox<ShardOut>) {

@@ -131,7 +131,7 @@ pub enum ShardOut {
     Persist(storage::Order),
     /// Read evicted values, then send [`ShardIn::Loaded`], even if the read fails.
     Load(storage::Load),
-    /// Give this to another shard of this node, once all earlier orders to persist are queued. Parcels
+    /// Give this to another shard of this node, once all earlier orders to persist are queued. Batches
     /// must not be lost.
     Parcel {
         /// Which shard.

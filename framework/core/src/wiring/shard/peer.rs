@@ -66,7 +66,7 @@ impl Shard {
     /// Whether one of the two disks may have been [put back](crate::reconfiguration::witness), for all that is known.
     #[inline]
     fn excludes(&self, peer: Seat) -> bool {
-        self.trust.excludes(peer) && peer != self.seat
+        self.persistence.trust().excludes(peer) && peer != self.seat
     }
 
     fn request(
@@ -78,8 +78,8 @@ impl Shard {
         request: Request,
         out: &mut Outbox<ShardOut>,
     ) {
-        let partition = request.partition(|key| self.partitions.of(key));
-        let Some(partition) = partition.filter(|partition| self.has(*partition)) else {
+        let partition = request.partition(|key| self.partitions().of(key));
+        let Some(partition) = partition.filter(|partition| self.replicas.has(*partition)) else {
             let refusal = Response::Refused(self.refusal_without_replica(partition, epoch));
             return self.respond(from, id, self.epoch(), refusal, out);
         };
@@ -169,7 +169,7 @@ impl Shard {
         match partition {
             _ if epoch > self.epoch() => Refusal::Behind,
             _ if epoch < since => Refusal::WrongEpoch,
-            Some(it) if since != Epoch::NONE && usize::from(it.0) < self.replicas.len() => {
+            Some(it) if since != Epoch::NONE && u32::from(it.0) < self.partitions().count() => {
                 Refusal::NotReady
             }
             Some(_) | None => Refusal::NotOwner,
@@ -239,7 +239,7 @@ impl Shard {
         if self.excludes(to) && !matches!(request, Request::Cancel { .. }) {
             return self.take_response(to, id, Response::Refused(Refusal::NotReady));
         }
-        let partition = request.partition(|key| self.partitions.of(key));
+        let partition = request.partition(|key| self.partitions().of(key));
         let epoch = partition.map_or(self.epoch(), |partition| self.layout_epoch(partition));
         let message = Message { epoch, body: Body::Request { id, request } };
         out.push(ShardOut::Send { to, message });

@@ -5,8 +5,6 @@ use std::time::Duration;
 use crate::actor::{Instant, Now, Outbox};
 use crate::handoff::transfer::{Counters, Kind, Transfer};
 use crate::id::{PartitionId, Seat};
-use crate::persistence::cache::Cache;
-use crate::persistence::gate::DurabilityGate;
 use crate::rare::{Mark, switched_on};
 use crate::reconfiguration::node_status::{Progress, Report};
 use crate::wiring::ShardOut;
@@ -16,7 +14,7 @@ use crate::wiring::shard::Shard;
 const BYTES_PAUSE: Duration = Duration::from_millis(500);
 
 /// A report looks at every replica. With more partitions than this, it waits for a pause.
-const PARTITIONS_AT_ONCE_MAX: usize = 1_024;
+const PARTITIONS_AT_ONCE_MAX: u32 = 1_024;
 const PROGRESS_PAUSE: Duration = Duration::from_millis(50);
 
 /// The last report, and when the next may be due.
@@ -56,7 +54,7 @@ impl Shard {
     #[must_use]
     pub fn owned(&self) -> Owned {
         let mut owned = Owned::default();
-        for replica in self.replicas.iter().flatten() {
+        for replica in self.replicas.stores() {
             let serves = crate::planted!("serves-and-denies-it", replica.has_caught_up(), false);
             owned.caught_up += u32::from(serves);
             owned.recovering += u32::from(replica.is_recovering());
@@ -69,17 +67,15 @@ impl Shard {
     #[must_use]
     pub fn progress(&self) -> Progress {
         let mut progress = Progress { epoch: self.epoch(), ..Progress::default() };
-        for replica in self.replicas.iter().flatten() {
+        for replica in self.replicas.stores() {
             progress.pending += u32::from(replica.is_pending());
             progress.strays += u32::from(replica.is_orphaned());
             progress.bytes += replica.stats().bytes;
             progress.is_lagging |= replica.is_lagging();
         }
-        progress.is_lagging |= self.is_sorting();
-        // The bytes of a group include the values that are only on disk, which `used` leaves out.
-        let evictable = if self.cache.is_some() { 0 } else { self.quotas.evictable_bytes() };
-        progress.memory =
-            self.memory.capacity(evictable, self.cache.as_ref().map_or(0, Cache::bytes));
+        progress.is_lagging |= self.repartitioning.is_sorting(self.ring.as_deref());
+        let cached_bytes = self.persistence.has_cache().then(|| self.persistence.cached_bytes());
+        progress.memory = self.memory.capacity(cached_bytes);
         progress.has_too_many_tombstones = self.memory.has_too_many_tombstones();
         let hinted = self.owned().hinted as usize;
         // These count, so that a check after `wait --replicated` finds all suspects in the ring.
@@ -140,7 +136,7 @@ impl Shard {
             return;
         }
         let is_due = self.last_progress.bytes_at.is_some_and(|at| at <= now.tick);
-        let is_costly = self.replicas.len() > PARTITIONS_AT_ONCE_MAX
+        let is_costly = self.partitions().count() > PARTITIONS_AT_ONCE_MAX
             && self.last_progress.progress.epoch == self.epoch();
         if self.has_moved && is_costly && !is_due {
             let soon = now.tick + PROGRESS_PAUSE;
@@ -158,7 +154,7 @@ impl Shard {
                 self.last_progress.progress = progress;
                 out.push(ShardOut::Report(Report::Progress(progress)));
             }
-            let written = self.valve.as_ref().map_or(0, DurabilityGate::last_change);
+            let written = self.persistence.last_change();
             if std::mem::replace(&mut self.last_progress.written, written) != written
                 && self.ring.as_ref().is_some_and(|ring| ring.is_finalized())
             {

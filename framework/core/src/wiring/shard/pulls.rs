@@ -21,8 +21,7 @@ impl Shard {
     /// Selects the partitions that are exchanged under `ring`, and whose tombstones are collected.
     pub(super) fn plan_exchange(&mut self, ring: &Arc<Ring>) {
         let mut partitions = Vec::new();
-        for (partition, store) in self.partitions.iter().zip(&mut self.replicas) {
-            let Some(store) = store else { continue };
+        for (partition, store) in self.replicas.iter_mut() {
             let owners = ring.owners(partition, ring.replicas());
             let counts =
                 if ring.fills_all_owners() { &BTreeSet::new() } else { &self.replica_counts };

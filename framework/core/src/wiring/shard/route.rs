@@ -9,7 +9,6 @@ use crate::handoff::poll;
 use crate::handoff::transfer::Kind;
 use crate::id::{CallerId, PartitionId, RequestId, Seat};
 use crate::peer::{Refusal, Request, Response};
-use crate::persistence::cache::Cache;
 use crate::rare::{Mark, reached};
 use crate::reconfiguration::node_status::Report;
 use crate::reconfiguration::witness::Verdict;
@@ -21,7 +20,6 @@ impl Shard {
     /// Delivers messages between the inner actors until none are left.
     pub(super) fn run(&mut self, now: Now, out: &mut Outbox<ShardOut>) {
         self.evict_keys(now);
-        self.evict_over_quota(now);
         loop {
             while let Some(step) = pop_and_rewind(&mut self.steps) {
                 self.step(now, step, out);
@@ -32,7 +30,7 @@ impl Shard {
             }
         }
         self.coordinator.end_turn();
-        self.watch_loads(now);
+        self.persistence.watch_loads(now, self.coordinator.settings().hedge_after_max);
     }
 
     fn step(&mut self, now: Now, step: Step, out: &mut Outbox<ShardOut>) {
@@ -69,16 +67,16 @@ impl Shard {
         out: &mut Outbox<ShardOut>,
     ) {
         // Only the coordinator asks for a replica that another shard has got. No replica answers before the witnesses.
-        let is_pending = self.trust.verdict == Verdict::Pending && is_request(&input);
-        if !self.has(partition) || is_pending || self.is_stalled_for(&input) {
+        let is_pending = self.persistence.trust().verdict == Verdict::Pending && is_request(&input);
+        if !self.replicas.has(partition) || is_pending || self.persistence.is_stalled_for(&input) {
             return self.refuse(partition, &input, Refusal::NotReady, out);
         }
-        if self.overruns_disk(now, &input) {
+        if self.persistence.overruns_disk(now, &input) {
             reached(Mark::DiskBehind);
             return self.refuse(partition, &input, Refusal::Overloaded, out);
         }
-        let pressure = self.memory.pressure(self.cache.as_ref().map_or(0, Cache::bytes));
-        if pressure.room < Room::Free || self.quotas.full().is_some() {
+        let pressure = self.memory.pressure(self.persistence.cached_bytes());
+        if pressure.room < Room::Free || self.memory.full_groups().is_some() {
             self.coordinator.doubt_own();
         }
         // The copy that makes this node an owner waits until there is room.
@@ -86,9 +84,9 @@ impl Shard {
             return self.refuse(partition, &input, Refusal::OutOfMemory, out);
         }
         self.has_moved |= crate::planted!("arrival-unsaid", is_about_moves(&input), false);
-        if let Some(store) = &mut self.replicas[usize::from(partition.0)] {
+        if let Some(store) = self.replicas.get_mut(partition) {
             store.set_pressure(pressure);
-            store.set_full(self.quotas.full());
+            store.set_full(self.memory.full_groups());
             let is_paused = self.ring.as_ref().is_some_and(|ring| ring.is_paused());
             let (was_pending, was_lagging) = (is_paused && store.is_pending(), store.is_lagging());
             store.handle(now, input, &mut self.from_replica);
@@ -101,7 +99,7 @@ impl Shard {
 
     /// Whether `input` is a page with more data for a replica that has not caught up.
     fn is_fill(&self, partition: PartitionId, input: &replica::In) -> bool {
-        let store = self.replicas[usize::from(partition.0)].as_ref();
+        let store = self.replicas.get(partition);
         let (Some(store), replica::In::Merge { records, .. }) = (store, input) else {
             return false;
         };
@@ -123,7 +121,9 @@ impl Shard {
     pub(super) fn route_coordinator(&mut self, out: &mut Outbox<ShardOut>) {
         while let Some(order) = self.from_coordinator.pop() {
             match order {
-                coordinator::Out::Local { id, partition, request } if !self.has(partition) => {
+                coordinator::Out::Local { id, partition, request }
+                    if !self.replicas.has(partition) =>
+                {
                     self.send(self.seat, id, request, out);
                 }
                 coordinator::Out::Local { id, partition, request } => {
@@ -155,7 +155,7 @@ impl Shard {
                 }
                 coordinator::Out::Missed { .. } if crate::planted!("missed-for-good") => {}
                 // The partition has gone to another shard, and the exchange repairs it.
-                coordinator::Out::Missed { partition, .. } if !self.has(partition) => {}
+                coordinator::Out::Missed { partition, .. } if !self.replicas.has(partition) => {}
                 coordinator::Out::Missed { partition, owner } if owner == self.seat => {
                     self.doubt_own(partition)
                 }
@@ -180,9 +180,9 @@ impl Shard {
             match order {
                 replica::Out::Answer { to: Origin::Here, id, response } => {
                     let input = coordinator::In::Answer { from: self.seat, id, response };
-                    match &self.valve {
-                        Some(_) => self.answers.push(input),
-                        None => self.steps.push_back(Step::Coordinator(input)),
+                    match self.persistence.is_on() {
+                        true => self.persistence.hold_answer(input),
+                        false => self.steps.push_back(Step::Coordinator(input)),
                     }
                 }
                 replica::Out::Answer { to: Origin::Peer(to), id, response } => {
@@ -197,16 +197,20 @@ impl Shard {
                     let has_written = outcome.as_ref().is_ok_and(|it| !it.records.is_empty());
                     let shows_records = outcome.is_ok() && !has_written;
                     let input = coordinator::In::ExecutedAndReplicated { id, outcome };
-                    match &self.valve {
-                        Some(_) if shows_records => self.answers.push(input),
-                        Some(_) if has_written => {
+                    match self.persistence.is_on() {
+                        true if shows_records => self.persistence.hold_answer(input),
+                        true if has_written => {
                             // The write is replicated at once. The local copy counts once
                             // persisted.
                             self.steps.push_back(Step::Coordinator(input));
                             let (from, response) = (self.seat, Response::Applied);
-                            self.answers.push(coordinator::In::Answer { from, id, response });
+                            self.persistence.hold_answer(coordinator::In::Answer {
+                                from,
+                                id,
+                                response,
+                            });
                         }
-                        Some(_) | None => self.steps.push_back(Step::Coordinator(input)),
+                        true | false => self.steps.push_back(Step::Coordinator(input)),
                     }
                 }
                 replica::Out::TaskDone { id, result } => {
@@ -324,15 +328,16 @@ impl Shard {
     /// Counts a replica that recovered after a majority of the owners lost their records. Writes
     /// that only those owners acknowledged are lost.
     fn note_recovered(&mut self, partition: PartitionId) {
-        let replica = self.replicas[usize::from(partition.0)].as_ref();
+        let replica = self.replicas.get(partition);
         // A replica may recover again, for a smaller replica count.
         let Some(replica) = replica.filter(|it| !it.has_caught_up()) else {
             return;
         };
         if self.incoming.was_forgotten(partition) {
+            let was_empty = self.persistence.was_empty(self.partitions(), partition);
             match replica.stats().is_empty() {
                 // If an owner that never lost its records has none, the partition was empty.
-                true if self.incoming.has_copied(partition) || self.was_empty(partition) => {}
+                true if self.incoming.has_copied(partition) || was_empty => {}
                 true => self.counters.found_empty += 1,
                 false => self.counters.filled_by_few += 1,
             }

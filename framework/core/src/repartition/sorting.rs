@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use crate::actor::{Instant, Now};
 use crate::rare::{Mark, switched_on};
-use crate::replica::Grid;
-use crate::wiring::shard::Shard;
+use crate::repartition::Repartitioning;
+use crate::replica::{Grid, LocalReplicas};
+use crate::ring::Ring;
 
 /// The records that one turn moves, and the pause for clients before the next.
 const TURN_RECORDS_MAX: usize = 1_024;
@@ -18,44 +19,47 @@ pub(super) struct Sorting {
     /// The number of replicas that are done.
     done: usize,
     /// When the next turn is due; `None` after the last.
-    pub at: Option<Instant>,
+    at: Option<Instant>,
 }
 
-impl Shard {
-    /// Begins a pass, and takes its first turn.
-    pub(super) fn begin_sorting(&mut self, now: Now) {
+impl Repartitioning {
+    /// Begins a pass, whose first turn is due at once.
+    pub fn begin_sorting(&mut self, now: Now) {
         self.sorting = Sorting { done: 0, at: Some(now.tick) };
-        self.sort(now);
     }
 
-    /// Takes a turn, if one is due.
-    pub(super) fn sort(&mut self, now: Now) {
+    /// When the next turn is due.
+    #[inline]
+    pub fn deadline(&self) -> Option<Instant> {
+        self.sorting.at
+    }
+
+    /// Takes a turn, if one is due. Returns whether that has ended the pass.
+    pub fn sort(&mut self, now: Now, ring: Option<&Ring>, replicas: &mut LocalReplicas) -> bool {
         if self.sorting.at.take_if(|at| *at <= now.tick).is_none() {
-            return;
+            return false;
         }
-        let (next, mut budget) =
-            (self.ring().and_then(|it| it.next_partitions()), TURN_RECORDS_MAX);
-        for (partition, store) in
-            self.partitions.iter().zip(&mut self.replicas).skip(self.sorting.done)
-        {
+        let (own, next) = (replicas.partitions(), ring.and_then(Ring::next_partitions));
+        let mut budget = TURN_RECORDS_MAX;
+        for (partition, store) in own.iter().zip(replicas.slots_mut()).skip(self.sorting.done) {
             if let Some(store) = store
                 && (store.table().is_parted()
                     || next.is_some() && !store.table().stats().is_empty())
             {
                 budget = if switched_on(Mark::PageCutShort) { budget.min(2) } else { budget };
-                let positions = self.partitions.positions(partition);
+                let positions = own.positions(partition);
                 if !store.sort(next.map(|partitions| Grid { positions, partitions }), &mut budget) {
                     self.sorting.at = Some(now.tick + TURN_PAUSE);
-                    return;
+                    return false;
                 }
             }
             self.sorting.done += 1;
         }
-        self.has_moved = true;
+        true
     }
 
-    /// Whether the next switch would find records that are not sorted.
-    pub(super) fn is_sorting(&self) -> bool {
-        self.sorting.at.is_some() && self.ring().is_some_and(|it| it.next_partitions().is_some())
+    /// Whether the next switch of `ring` would find records that are not sorted.
+    pub fn is_sorting(&self, ring: Option<&Ring>) -> bool {
+        self.sorting.at.is_some() && ring.is_some_and(|it| it.next_partitions().is_some())
     }
 }

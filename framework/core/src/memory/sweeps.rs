@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use crate::actor::{Instant, Now, Wall};
 use crate::id::PartitionId;
-use crate::persistence::cache::Cache;
-use crate::wiring::shard::Shard;
+use crate::memory::Memory;
+use crate::replica::{LocalReplicas, Pressure};
 
 /// The records that one turn examines, and the pause for clients before the next.
 const TURN_RECORDS_MAX: usize = 1_024;
@@ -21,7 +21,7 @@ pub(super) struct Sweeps {
     by_partition: Vec<Option<Wall>>,
     in_order: BTreeSet<(Wall, PartitionId)>,
     /// When the next turn is due.
-    pub at: Option<Instant>,
+    at: Option<Instant>,
 }
 
 impl Sweeps {
@@ -54,26 +54,45 @@ impl Sweeps {
     }
 }
 
-impl Shard {
-    /// Takes a turn at sweeping, if one is due.
-    pub(super) fn sweep(&mut self, now: Now) {
-        if self.sweeps.at.take_if(|at| *at <= now.tick).is_none() {
-            return;
-        }
-        let mut budget = TURN_RECORDS_MAX;
-        let pressure = self.memory.pressure(self.cache.as_ref().map_or(0, Cache::bytes));
-        while budget > 0
-            && let Some(partition) = self.sweeps.first_due(now)
-        {
-            let store = self.replicas[usize::from(partition.0)].as_mut();
-            let store = store.expect("only its own replicas are noted");
-            store.set_pressure(pressure);
-            store.sweep(now, &mut budget);
-            budget = budget.saturating_sub(1);
-            self.note_replica(now, partition);
-        }
-        self.sweeps.at = self.sweeps.first_due(now).map(|_| now.tick + TURN_PAUSE);
-        self.sweeps.plan(now);
+/// One turn at sweeping.
+pub(crate) struct SweepTurn {
+    /// The records that it may still examine.
+    budget: usize,
+    pressure: Pressure,
+}
+
+impl Memory {
+    /// When the next turn at sweeping is due.
+    #[inline]
+    pub fn deadline(&self) -> Option<Instant> {
+        self.sweeps.at
+    }
+
+    /// Begins a turn, if one is due.
+    pub fn begin_sweep(&mut self, now: Now, cached_bytes: u64) -> Option<SweepTurn> {
+        self.sweeps.at.take_if(|at| *at <= now.tick)?;
+        Some(SweepTurn { budget: TURN_RECORDS_MAX, pressure: self.pressure(cached_bytes) })
+    }
+
+    /// Sweeps one more replica, which must be [counted](Self::count) before the next call. Returns `None`, and plans the next
+    /// turn, when this one is over.
+    pub fn sweep_next(
+        &mut self,
+        now: Now,
+        turn: &mut SweepTurn,
+        replicas: &mut LocalReplicas,
+    ) -> Option<PartitionId> {
+        let due = self.sweeps.first_due(now);
+        let Some(partition) = due.filter(|_| turn.budget > 0) else {
+            self.sweeps.at = due.map(|_| now.tick + TURN_PAUSE);
+            self.sweeps.plan(now);
+            return None;
+        };
+        let store = replicas.get_mut(partition).expect("only its own replicas are noted");
+        store.set_pressure(turn.pressure);
+        store.sweep(now, &mut turn.budget);
+        turn.budget = turn.budget.saturating_sub(1);
+        Some(partition)
     }
 }
 

@@ -1,0 +1,71 @@
+//! Connects the replicas to their timers, to the account of memory, and to persistence.
+
+use crate::actor::{Actor, Now, Outbox};
+use crate::coordinator;
+use crate::id::PartitionId;
+use crate::replica::{self, ReplicaStore, Table};
+use crate::wiring::ShardOut;
+use crate::wiring::shard::{Shard, Step};
+
+impl Shard {
+    pub(super) fn new_store(&self, partition: PartitionId, table: Box<dyn Table>) -> ReplicaStore {
+        let mut store = self.replicas.new_store(partition, table, self.apps.clone());
+        store.take_hints_for(self.hint_window());
+        self.memory.attach(&mut store);
+        self.persistence.attach(&mut store);
+        store
+    }
+
+    /// Queues an input for each replica.
+    pub(super) fn tell_all_replicas(&mut self, input: impl Fn() -> replica::In) {
+        let steps = self.replicas.iter().map(|(partition, _)| Step::Replica(partition, input()));
+        self.steps.extend(steps);
+    }
+
+    /// Takes account of a replica that may have changed: its memory, its changes, its first expiry and its timer.
+    pub(super) fn note_replica(&mut self, now: Now, partition: PartitionId) {
+        let Some(store) = self.replicas.get_mut(partition) else { return };
+        self.has_moved |= self.memory.count(now, partition, store, self.persistence.has_cache());
+        let deadline = store.deadline();
+        self.persistence.touch(partition);
+        self.replicas.set_timer(partition, deadline);
+    }
+
+    pub(super) fn wake_replicas(&mut self, now: Now, out: &mut Outbox<ShardOut>) {
+        while let Some(partition) = self.replicas.wake_next(now, &mut self.from_replica) {
+            self.note_replica(now, partition);
+            self.route_replica(partition, out);
+        }
+    }
+
+    /// Evicts keys of caches if memory is short, and queues their tombstones for the other owners.
+    pub(super) fn evict_keys(&mut self, now: Now) {
+        let Some(mut turn) = self.ring.as_ref().and_then(|_| self.memory.begin_eviction()) else {
+            return;
+        };
+        while let Some((partition, records)) = self.memory.evict_next(
+            now,
+            &mut turn,
+            self.persistence.cached_bytes(),
+            &mut self.replicas,
+        ) {
+            let store = self.replicas.get(partition).expect("it has just evicted keys");
+            self.persistence.count_values(partition, store);
+            if !records.is_empty() {
+                let input = coordinator::In::Evicted { partition, records };
+                self.steps.push_back(Step::Coordinator(input));
+            }
+            self.note_replica(now, partition);
+        }
+    }
+
+    /// Takes a turn at sweeping expired values, if one is due.
+    pub(super) fn sweep(&mut self, now: Now) {
+        let Some(mut turn) = self.memory.begin_sweep(now, self.persistence.cached_bytes()) else {
+            return;
+        };
+        while let Some(partition) = self.memory.sweep_next(now, &mut turn, &mut self.replicas) {
+            self.note_replica(now, partition);
+        }
+    }
+}
