@@ -158,7 +158,7 @@ mod tests {
     #[test]
     fn lost_lines_are_told_in_the_form_of_the_log() {
         let text = notice(LogFormat::Text, 12);
-        assert!(text.contains(" ERROR peer_ring::logging: lines of this log"), "{text}");
+        assert!(text.contains(" ERROR peer_ring_server::logging: lines of this log"), "{text}");
         assert!(text.ends_with(" lines=12\n"), "{text}");
         let json: serde_json::Value = serde_json::from_str(&notice(LogFormat::Json, 12)).unwrap();
         assert_eq!((&json["lines"], &json["level"]), (&json!(12), &json!("ERROR")));

@@ -60,7 +60,7 @@ fn no_increment_is_lost_with(discovery: impl Fn(&[SocketAddr; 3], usize) -> Stri
     }
     clients[0].until_replicated(3);
     let (code, status) = run(&format!("status --address {}", http[0]));
-    assert!(code == Some(0) && status.contains("n0"), "{status}");
+    assert!(code == Some(0) && status.contains("3 of 3"), "{status}");
     for node in nodes.into_iter().flatten() {
         node.signal("TERM");
         assert_eq!(node.ended(PATIENCE).0, Some(0));
