@@ -50,6 +50,7 @@ const TAKEN_PATHS: [&str; 18] = [
 pub struct Server {
     pub(crate) program: Option<(&'static str, &'static str)>,
     pub(crate) file: Option<PathBuf>,
+    pub(crate) variables: Option<Vec<(String, String)>>,
     pub(crate) defaults: NodeConfig,
     pub(crate) apps: Vec<AddedApp>,
     pub(crate) starts: Vec<Start>,
@@ -107,6 +108,7 @@ impl Server {
         Self {
             program: None,
             file: None,
+            variables: None,
             defaults: NodeConfig::default(),
             apps: Vec::new(),
             starts: Vec::new(),
@@ -125,6 +127,14 @@ impl Server {
     /// The configuration file, unless `--config` or `PEER_RING_CONFIG` names another.
     pub fn config(mut self, file: impl Into<PathBuf>) -> Self {
         self.file = Some(file.into());
+        self
+    }
+
+    /// Configures the node with these variables, such as `PEER_RING_NODE_NAME`, and with none of the process's. Tests
+    /// and programs with several nodes need that.
+    pub fn variables(mut self, variables: &[(&str, &str)]) -> Self {
+        let owned = variables.iter().map(|(name, text)| ((*name).to_owned(), (*text).to_owned()));
+        self.variables = Some(owned.collect());
         self
     }
 

@@ -34,7 +34,18 @@ impl Server {
 
     /// The configuration file: the `given` one, that of the variable, or the program's own.
     pub(crate) fn file(&self, given: Option<&Path>) -> Option<PathBuf> {
-        load::file(given).or_else(|| self.file.clone())
+        let named = match self.variables {
+            Some(_) => given.map(Path::to_owned),
+            None => load::file(given),
+        };
+        named.or_else(|| self.file.clone())
+    }
+
+    /// The host's name, and the variables that configure a node.
+    pub(crate) fn environment(&self) -> anyhow::Result<ProcessEnvironment> {
+        let process = ProcessEnvironment::of_this_process()?;
+        let variables = self.variables.clone().unwrap_or(process.variables);
+        Ok(ProcessEnvironment { variables, ..process })
     }
 }
 
@@ -59,7 +70,7 @@ pub struct Fitted {
 
 impl Configured {
     pub fn load(server: &Server, file: Option<&Path>) -> Result<Self, CommandFailure> {
-        let process = ProcessEnvironment::of_this_process().or_exit(Exit::Config)?;
+        let process = server.environment().or_exit(Exit::Config)?;
         let (defaults, file) = (server.defaults.clone(), server.file(file));
         let given = load::load(&defaults, file.as_deref(), &process).or_exit(Exit::Config)?;
         Ok(Self { given, defaults, file, process })

@@ -68,7 +68,7 @@ pub struct SidecarArgs {
 /// # Errors
 /// The configuration is invalid, or the sidecar cannot start or stops unexpectedly.
 pub fn sidecar(server: &Server, options: &SidecarArgs) -> Result<Exit, CommandFailure> {
-    let surroundings = ProcessEnvironment::of_this_process().or_exit(Exit::Config)?;
+    let surroundings = server.environment().or_exit(Exit::Config)?;
     let (loaded, [lowered, doubt]) = options.load(server, &surroundings).or_exit(Exit::Config)?;
     let config = loaded.config.clone();
     if options.check {

@@ -17,6 +17,16 @@ fn an_app_is_made_of_its_block_whose_text_stays_text() {
 }
 
 #[test]
+fn a_variable_overrides_one_field_of_the_block() {
+    let place = Place::new();
+    let variables = [("PEER_RING_SHOP_CART_TTL_MS", "3s"), ("PEER_RING_SHOP_PRICES_TEA", "4")];
+    let node =
+        place.start_with(server().variables(&variables), "shop: {step: 5, prices: {tea: 2}}");
+    let settings = node.handle::<Shop>().settings::<Settings>();
+    assert_eq!((settings.step, settings.cart_ttl_ms, settings.prices["tea"]), (5, 3_000, 4));
+}
+
+#[test]
 fn a_wrong_block_is_refused_by_its_field_and_line() {
     let place = Place::new();
     for (block, expected) in [

@@ -93,6 +93,11 @@ impl Place {
     }
 
     pub fn start(&self, server: Server, more: &str) -> RunningServer {
+        self.start_with(server.variables(&[]), more)
+    }
+
+    /// Starts a server that has its variables.
+    pub fn start_with(&self, server: Server, more: &str) -> RunningServer {
         let server = server.config(self.write(more));
         // A task of the program can own the server.
         let start = self.runtime.spawn(async move {
@@ -105,7 +110,11 @@ impl Place {
 
     /// The exit code and the text of the error with which `server` does not start.
     pub fn refusal(&self, server: Server, more: &str) -> (u8, String) {
-        let error = self.runtime.block_on(server.config(self.write(more)).start()).err().unwrap();
+        let error = self
+            .runtime
+            .block_on(server.variables(&[]).config(self.write(more)).start())
+            .err()
+            .unwrap();
         (error.exit_code(), error.to_string())
     }
 
