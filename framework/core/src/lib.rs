@@ -122,7 +122,7 @@
 //! | commands that decide | [`change`] |
 //! | how records move | [`handoff`] |
 //! | persistence | [`storage`] |
-//! | the app interface | [`app`] |
+//! | the app interface | [`app`], [`service`] |
 //! | the other actors | [`membership`], [`coordinator`], [`replica`] |
 //! | the actors, connected | [`wiring`] |
 //! | test support | [`rare`], [`planted!`], [`panic`](mod@panic) |
@@ -162,6 +162,7 @@ pub mod record;
 #[doc(hidden)]
 pub mod replica;
 pub mod ring;
+pub mod service;
 mod short;
 #[doc(hidden)]
 pub mod storage;
