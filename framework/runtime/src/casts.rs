@@ -1,6 +1,7 @@
 //! What a **service** needs of its node: casts to its peers, and an app's announced records.
 //!
-//! A service is state that each node keeps outside the records, such as its clients' subscriptions.
+//! A service is state that each node keeps outside the records, such as its clients' subscriptions. `service.rs` hosts
+//! one that is an actor.
 
 use std::any::{Any, TypeId};
 use std::collections::BTreeMap;
@@ -11,10 +12,11 @@ use peer_ring_core::actor::Now;
 use peer_ring_core::app::App;
 use peer_ring_core::id::{AppId, Epoch, Seat};
 use peer_ring_core::peer::{Body, Entry, Message};
+use peer_ring_core::service::Cluster;
 use peer_ring_core::view::View;
 use tokio::sync::watch;
 
-use crate::handle::Handle;
+use crate::handle::{Handle, HandleState};
 use crate::links::Links;
 
 /// Sends one-way messages to the service of the same name on other nodes.
@@ -51,11 +53,8 @@ impl<A: App> Handle<A> {
         name: &str,
         listener: impl Fn(Seat, Bytes) + Send + Sync + 'static,
     ) -> Option<Casts> {
-        let (service, links) = (AppId::of(name), self.shared.links.clone());
-        if !links.listeners().serve(name, listener) {
-            return None;
-        }
-        Some(Casts { service, linked: links.changes(), links, view: self.shared.view.clone() })
+        let is_new = self.shared.links.listeners().serve(name, listener);
+        is_new.then(|| Casts::new(name, &self.shared))
     }
 
     /// The node's one value of the type `S`. The first call makes it with `start`, which must not call this
@@ -80,7 +79,26 @@ impl<A: App> Handle<A> {
     }
 }
 
+impl HandleState {
+    /// The value that [`Handle::service`] has made, if any.
+    pub(crate) fn find_service<S: Any + Send + Sync>(&self) -> Option<Arc<S>> {
+        let all = self.services.lock().unwrap_or_else(PoisonError::into_inner);
+        Arc::clone(all.get(&TypeId::of::<S>())?).downcast().ok()
+    }
+}
+
 impl Casts {
+    pub(crate) fn new(name: &str, node: &HandleState) -> Self {
+        let (service, links) = (AppId::of(name), node.links.clone());
+        Self { service, linked: links.changes(), links, view: node.view.clone() }
+    }
+
+    /// What the node on `own` knows of its cluster now.
+    pub(crate) fn cluster(&self, own: Seat) -> Cluster {
+        let view = View::clone(&self.view.borrow());
+        Cluster::new(own, view, self.linked())
+    }
+
     /// Queues a cast. Returns `false` if `to` is not [linked](Casts::linked), or its link is full.
     pub fn send(&self, to: Seat, payload: Bytes) -> bool {
         let body = Body::Cast { service: self.service, payload };

@@ -63,6 +63,7 @@ mod links;
 mod node;
 mod operating;
 pub mod security;
+mod service;
 pub mod trace;
 
 pub use casts::Casts;
@@ -83,6 +84,7 @@ pub use operating::overview::{NodeOverview, Usage};
 pub use operating::readiness::NotYet;
 pub use operating::serving::Unserved;
 pub use operating::stats::{LATENCY_BOUNDS_US, Latencies, LinkStats, NodeStats, ShardStats};
+pub use service::{Callers, Hosted, ServiceHandle};
 
 pub use peer_ring_core as core;
 pub use peer_ring_core::actor::Wall;
@@ -93,6 +95,7 @@ pub use peer_ring_core::key::Key;
 pub use peer_ring_core::membership::{Fact, Sighting};
 pub use peer_ring_core::reconfiguration::policy::{HeldBack, Housekeeping};
 pub use peer_ring_core::ring::{Member, Placement, Placing};
+pub use peer_ring_core::service::Service;
 pub use peer_ring_core::view::{PeerState, View};
 pub use peer_ring_discovery as discovery;
 pub use peer_ring_proto::WireVersion;

@@ -10,6 +10,7 @@ use actix_rt::{Arbiter, ArbiterHandle};
 use axum::Router;
 use peer_ring_core::app::{App, Apps, DuplicateApp};
 use peer_ring_core::reconfiguration::policy::Housekeeping;
+use peer_ring_core::service::{Service, Start};
 use peer_ring_discovery::{Source, Static};
 use thiserror::Error;
 use tokio::sync::{oneshot, watch};
@@ -24,6 +25,7 @@ use crate::node::{AnyApp, Node, system};
 use crate::operating::metrics::NodeMetrics;
 use crate::operating::stopping::Departure;
 use crate::operating::tuning::Tuning;
+use crate::service::OnEvent;
 
 /// See [`Builder::handoff_timeout`].
 const HANDOFF_TIMEOUT: Duration = Duration::from_secs(600);
@@ -66,6 +68,7 @@ pub struct Builder<A> {
     source: Option<Box<dyn Source>>,
     transport: Option<Arc<dyn ErasedTransport>>,
     routes: Option<MakeRoutes<A>>,
+    services: Vec<StartService<A>>,
     apps: Apps,
     others: Vec<Box<dyn Any + Send + Sync>>,
     duplicate: Option<DuplicateApp>,
@@ -76,6 +79,7 @@ pub struct Builder<A> {
 }
 
 type MakeRoutes<A> = Box<dyn FnOnce(Handle<A>) -> Router + Send>;
+type StartService<A> = Box<dyn FnOnce(&Node<A>) -> Result<(), ConfigError> + Send>;
 
 impl Node {
     /// A builder without a configuration and apps.
@@ -86,6 +90,7 @@ impl Node {
             source: None,
             transport: None,
             routes: None,
+            services: Vec::new(),
             apps: Apps::new(),
             others: Vec::new(),
             duplicate: None,
@@ -119,6 +124,7 @@ impl Builder<NoApp> {
             source,
             transport,
             routes: None,
+            services: Vec::new(),
             apps,
             others,
             duplicate: self.duplicate,
@@ -201,6 +207,28 @@ impl<A: App + Sync> Builder<A> {
         self
     }
 
+    /// Adds a service, which `new` makes before the node meets a peer. [`Handle::service_handle`] reaches it.
+    ///
+    /// `on_event` gets its events. It runs under the service's lock, and must not block or call the service. The node
+    /// does not start if it lacks the service's app, or has two services of one name.
+    #[must_use]
+    pub fn service<S: Service>(
+        mut self,
+        new: impl FnOnce(Start) -> S + Send + 'static,
+        on_event: impl FnMut(S::Event) + Send + 'static,
+    ) -> Self {
+        let wrong = |problem| ConfigError { field: "service", problem };
+        self.services.push(Box::new(move |node| {
+            let lacks_app = || wrong(format!("{} needs the app {}", S::NAME, S::App::NAME));
+            let handle = node.handle_of::<S::App>().ok_or_else(lacks_app)?;
+            let started = handle.start_service(new, Box::new(on_event) as OnEvent<S>);
+            let started = started.ok_or_else(|| wrong(format!("two are called {}", S::NAME)))?;
+            handle.service(|| Arc::new(started));
+            Ok(())
+        }));
+        self
+    }
+
     /// Starts the node, and waits until it has a ring; see [`Node::until_ring`].
     ///
     /// # Errors
@@ -261,6 +289,7 @@ impl<A: App + Sync> Builder<A> {
         let mut node = parts.into_node(&config, self.app, self.others, listens_at);
         node.departure = departure;
         node.handle.shared.tune_at_start();
+        self.services.into_iter().try_for_each(|start| start(&node))?;
         if let Some(listener) = listener {
             node.listen(listener, self.routes.map(|make| make(node.handle())));
         }
