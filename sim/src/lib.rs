@@ -16,7 +16,8 @@ pub use former::*;
 pub use peer_ring_sim_all as all;
 #[doc(inline)]
 pub use peer_ring_sim_core::{
-    Kind, Seen, Simulation, Stream, Swarm, faults, plan, run, schedule, simulation, subject, world,
+    Kind, Seen, Simulation, Stream, Swarm, faults, plan, run, schedule, service, simulation,
+    subject, world,
 };
 #[doc(inline)]
 pub use peer_ring_sim_kv as store;

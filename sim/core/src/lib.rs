@@ -32,6 +32,7 @@ pub mod faults;
 pub mod plan;
 pub mod run;
 pub mod schedule;
+pub mod service;
 pub mod simulation;
 pub mod story;
 pub mod subject;

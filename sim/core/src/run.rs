@@ -27,6 +27,7 @@ use crate::faults::Kind;
 use crate::faults::timetable::Timetable;
 use crate::plan::Plan;
 use crate::run::clients::{Alarm, Clients, FinishedCall, TIMEOUT_AFTER_HEAL};
+use crate::service::AnyService;
 use crate::story::{self, Story};
 use crate::subject::journal::{Entry, Outcome};
 use crate::subject::{EntryOf, JournalOf, Subject};
@@ -161,6 +162,7 @@ struct Runner<'a, S: Subject> {
     clients: Clients<'a, S>,
     timetable: Timetable,
     memory: S::Memory,
+    service: Option<AnyService>,
 }
 
 /// A snapshot of a run's progress.
@@ -193,7 +195,8 @@ impl<'a, S: Subject> Runner<'a, S> {
         } else if S::HAS_SERVICE {
             world.found_with_namespaces();
         }
-        if S::HAS_SERVICE {
+        let service = subject.service(&plan.settings);
+        if S::HAS_SERVICE || service.is_some() {
             world.start_services();
         }
         Self {
@@ -203,6 +206,7 @@ impl<'a, S: Subject> Runner<'a, S> {
             clients: Clients::new(subject, plan),
             timetable: Timetable::new(plan.faults.clone()),
             memory: S::Memory::default(),
+            service,
         }
     }
 
@@ -450,10 +454,13 @@ impl<'a, S: Subject> Runner<'a, S> {
                 }
             }
             Happening::About(activity) => self.timetable.take_activity(activity, &mut self.world),
-            Happening::Service(node, event) if self.world.is_up(node) => {
-                let at = (&mut self.world, node);
-                self.subject.serve(&self.plan.settings, &mut self.memory, at, event)?;
-            }
+            Happening::Service(node, event) if self.world.is_up(node) => match &mut self.service {
+                Some(service) => service.serve(&mut self.world, node, event),
+                None => {
+                    let at = (&mut self.world, node);
+                    self.subject.serve(&self.plan.settings, &mut self.memory, at, event)?;
+                }
+            },
             Happening::Service(..) => {}
             Happening::Crashed(node) => self.clients.take_crash(node, &mut self.world),
             Happening::Reply { caller, result } => {

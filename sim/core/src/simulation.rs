@@ -38,6 +38,7 @@ use std::time::Duration;
 use peer_ring_core::app::App;
 use peer_ring_core::failure::Failure;
 use peer_ring_core::id::CallerId;
+use peer_ring_core::service::Service;
 
 pub use campaign::Campaign;
 pub use found::{Files, Found};
@@ -48,9 +49,11 @@ pub use user_app::{Seen, UserApp};
 pub type Yours<A> = UserApp<A>;
 
 use crate::faults::{Cut, Fault, Partition};
+use crate::service::AnyService;
 use crate::subject::Subject;
 use crate::subject::ask;
 use crate::world::cluster::Cluster;
+use crate::world::time::Time;
 use crate::world::trace::Trace;
 use crate::world::{Happening, Hop, NodeIndex, World};
 
@@ -72,6 +75,7 @@ pub struct Builder {
 pub struct Simulation<A> {
     world: World,
     app: A,
+    service: Option<AnyService>,
     callers: u64,
     faults: Vec<(u32, Fault)>,
     count: u32,
@@ -131,21 +135,25 @@ impl<A: App> Campaign<UserApp<A>> {
     #[must_use]
     pub fn start(self) -> Simulation<A> {
         let source = self.options.faults.sources()[0];
-        let UserApp { app, nodes, spares, replicas, placement, .. } = self.subject;
+        let UserApp { app, nodes, spares, replicas, placement, service, .. } = self.subject;
         let mut cluster = Cluster::new(nodes + spares, replicas);
         cluster.discovery.source = source;
         cluster.ring.placement = placement;
         cluster.spares = (nodes..nodes + spares).map(NodeIndex).collect();
-        Simulation::found(self.seed, cluster, app)
+        let service = service.map(|make| make(&app));
+        Simulation::found(self.seed, cluster, app, service)
     }
 }
 
 impl<A: App> Simulation<A> {
-    fn found(seed: u64, mut cluster: Cluster, app: A) -> Self {
+    fn found(seed: u64, mut cluster: Cluster, app: A, service: Option<AnyService>) -> Self {
         let apps = user_app::apps_of(&app);
         cluster.agreed = apps.agreed_namespaces();
-        let world = World::new(seed, cluster, apps, Trace::default());
-        let mut simulation = Self { world, app, callers: 0, faults: Vec::new(), count: 0 };
+        let mut world = World::new(seed, cluster, apps, Trace::default());
+        if service.is_some() {
+            world.start_services();
+        }
+        let mut simulation = Self { world, app, service, callers: 0, faults: Vec::new(), count: 0 };
         simulation.world.found();
         simulation.settle();
         simulation
@@ -180,7 +188,7 @@ impl<A: App> Simulation<A> {
         }
         // The node may be paused or have a slow clock.
         let end = self.world.now().at + timeout * 2;
-        while let Some(happening) = self.world.next(end) {
+        while let Some(happening) = self.next(end) {
             match happening {
                 Happening::Reply { caller, result } if caller == asked => {
                     return A::decode_reply(&result?).map_err(|_| Failure::BadCommand);
@@ -199,10 +207,30 @@ impl<A: App> Simulation<A> {
         Err(Failure::TimedOut { acked: 0, wanted: 1, may_have_happened })
     }
 
+    /// Gives a request to a node's [service](Campaign::service). No time passes.
+    ///
+    /// # Panics
+    /// When the node is down or paused, or has no service of this type.
+    pub fn tell<S: Service>(&mut self, node: &str, request: S::Request) {
+        let node = self.index(node);
+        assert!(self.world.is_running(node), "{node} is down or paused");
+        let service = self.service.as_mut().expect("the simulation has a service");
+        service.tell::<S>(&mut self.world, node, request);
+    }
+
+    /// Takes the events that a node's [service](Campaign::service) has had for its callers.
+    ///
+    /// # Panics
+    /// When there is no service of this type.
+    pub fn take_events<S: Service>(&mut self, node: &str) -> Vec<S::Event> {
+        let node = self.index(node);
+        self.service.as_mut().expect("the simulation has a service").take_events::<S>(node)
+    }
+
     /// Advances time.
     pub fn run_for(&mut self, span: Duration) {
         let end = self.world.now().at + span;
-        while self.world.next(end).is_some() {}
+        while self.next(end).is_some() {}
     }
 
     /// Advances time until every running node is a member, is linked, and holds the data it owns.
@@ -299,6 +327,18 @@ impl<A: App> Simulation<A> {
 
     pub(crate) fn world_mut(&mut self) -> &mut World {
         &mut self.world
+    }
+
+    /// The next happening before `end` that is not for a service.
+    fn next(&mut self, end: Time) -> Option<Happening> {
+        loop {
+            match (self.world.next(end)?, &mut self.service) {
+                (Happening::Service(node, event), Some(service)) if self.world.is_up(node) => {
+                    service.serve(&mut self.world, node, event);
+                }
+                (happening, _) => return Some(happening),
+            }
+        }
     }
 
     fn index(&self, name: &str) -> NodeIndex {

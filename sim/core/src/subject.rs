@@ -21,6 +21,7 @@ use peer_ring_core::ring::{Placement, Ring};
 use crate::check::Violation;
 use crate::faults::{Alteration, Kind};
 use crate::plan::{Plan, Planned};
+use crate::service::AnyService;
 use crate::story::Words;
 use crate::subject::dialogue::Dialogue;
 use crate::subject::journal::{Entry, Journal};
@@ -121,8 +122,13 @@ pub trait Subject: Sync + Sized {
         None
     }
 
-    /// Gives an input to the service of a node that is up. The service's state belongs in `memory`, and it
-    /// acts through the world.
+    /// A service that the run hosts by itself, without callers. [`Subject::serve`] then gets no input.
+    fn service(&self, _: &Self::Settings) -> Option<AnyService> {
+        None
+    }
+
+    /// Gives an input to the service of a node that is up. The service's state belongs in `memory`, usually as
+    /// [`Services`](crate::service::Services), and it acts through the world.
     ///
     /// # Errors
     /// A violation that has been found so far.

@@ -7,11 +7,13 @@ use std::thread::available_parallelism;
 
 use peer_ring_core::app::App;
 use peer_ring_core::ring::Placement;
+use peer_ring_core::service::{Service, Start};
 
 use crate::plan::{Plan, Swarm};
 use crate::run::swarm::{self, Report};
 use crate::run::{self, Outcomes};
 use crate::schedule::{self, Mistake};
+use crate::service::AnyService;
 use crate::simulation::user_app::Former;
 use crate::simulation::{Found, Seen, UserApp};
 use crate::subject::Subject;
@@ -116,6 +118,24 @@ impl<A: App> Campaign<UserApp<A>> {
     #[must_use]
     pub fn placement(mut self, placement: Placement) -> Self {
         self.subject.placement = Some(placement);
+        self
+    }
+
+    /// Runs a service on each node, as `Builder::service` does in production. `new` makes it at each start of a node.
+    ///
+    /// In a campaign it has no callers: checks see what its commands have done.
+    ///
+    /// # Panics
+    /// When there is a service already. A simulated node has one at most.
+    #[must_use]
+    pub fn service<S: Service<App = A>>(
+        mut self,
+        new: impl Fn(Start) -> S + Send + Sync + 'static,
+    ) -> Self {
+        assert!(self.subject.service.is_none(), "a simulated node has one service at most");
+        let new: Arc<dyn Fn(Start) -> S + Send + Sync> = Arc::new(new);
+        let make = move |app: &A| AnyService::new(app.clone(), Arc::clone(&new));
+        self.subject.service = Some(Box::new(make));
         self
     }
 

@@ -1,6 +1,6 @@
 //! What a node does for its **service**: state that it keeps outside the records.
 //!
-//! The service itself belongs to the subject ([`Subject::serve`](crate::subject::Subject::serve)). The world
+//! The service itself belongs to the driver, which [hosts](crate::service) it. The world
 //! carries its casts over the links, runs its commands, and wakes it.
 
 use bytes::Bytes;
@@ -97,6 +97,11 @@ impl World {
             && self.ring().is_some_and(|ring| ring.members().len() == members().count())
             && members()
                 .all(|one| has_run(one) && members().all(|it| self.were_linked(one, it, since)))
+    }
+
+    /// Whether nodes may run the apps of the previous release.
+    pub(crate) fn has_two_releases(&self) -> bool {
+        self.former_apps.is_some()
     }
 
     pub(super) fn tell_service(&mut self, node: NodeIndex, event: ServiceEvent) {
