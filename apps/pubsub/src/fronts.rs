@@ -11,7 +11,8 @@ use std::sync::Arc;
 
 use peer_ring_kv::fronts::{KeyspaceEvents, Module};
 
-use crate::node::{NAME, PubSub};
+use crate::hub::service::NAME;
+use crate::node::PubSub;
 
 impl PubSub {
     /// Its module, for [`serve_with`](peer_ring_kv::fronts::serve_with). `events` selects the keyspace

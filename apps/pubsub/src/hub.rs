@@ -3,6 +3,8 @@
 //! Its methods queue their effects. [`Hub::wake`] then sends them, so that a batch of calls
 //! shares its packets.
 
+pub(crate) mod service;
+
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
@@ -11,6 +13,7 @@ use peer_ring_core::failure::Failure;
 use peer_ring_core::id::{Epoch, Seat};
 use peer_ring_core::key::{Key, Partitions};
 use peer_ring_core::peer::Entry;
+use peer_ring_core::service::Service;
 use peer_ring_core::view::{PeerState, View};
 use peer_ring_kv_core::history::Update;
 use peer_ring_kv_core::long_key::PLAIN_BYTES_MAX;
@@ -21,6 +24,7 @@ use crate::follower::Follower;
 use crate::message::{Delivery, Filter, Message, Refusal, Space};
 use crate::settings::Settings;
 use crate::watch::{Watch, WatchError, WatchEvent};
+pub use service::LocalEvent;
 
 /// A prompt names so much of its key.
 const PROMPT_KEY_BYTES_MAX: usize = 128;
@@ -345,10 +349,7 @@ impl Hub {
                 self.followers.values_mut().for_each(|it| it.follow_cluster(now.tick, partitions));
             }
             In::Cast(from, packet) => self.broker.take_packet(now.tick, from, packet, out),
-            In::Announced(records) if self.broker.has_interest_in(Space::Prompts) => {
-                self.prompt(records, out)
-            }
-            In::Announced(_) => {}
+            In::Announced(records) => _ = self.take_announced(records, out),
             In::Reply(ticket, reply) => {
                 self.followers
                     .values_mut()

@@ -1,37 +1,32 @@
-//! Runs a node's [`Hub`]: gives it its inputs, performs its orders, and wakes it.
-//!
-//! The hub is behind one lock, and runs on the thread of whoever has an input for it. So a message changes
-//! threads at most once on its way from a publisher's socket to a link, or to a subscriber's socket.
+//! Pub/sub for the clients of a node: it calls the node's [`Hub`], and wakes those that the hub has something for.
 
 mod metrics;
 mod streams;
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::hash::{BuildHasher, RandomState};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::task::Waker;
 use std::time::Duration;
 
 use futures::StreamExt;
 use futures::task::AtomicWaker;
-use peer_ring::{Casts, Failure, Handle, Key};
-use peer_ring_core::actor::{Instant, Now, Outbox};
+use peer_ring::{Callers, Failure, Handle, Hosted, Key, ServiceHandle};
 use peer_ring_core::hlc::Stamp;
-use peer_ring_kv_core::history::{Answer, Cursor, Query, Update};
+use peer_ring_core::service::Start;
+use peer_ring_kv_core::history::{Answer, Cursor, Query};
 use peer_ring_kv_core::long_key::PLAIN_BYTES_MAX;
 use peer_ring_kv_core::{Action, Command, Kv, Quorum, Reply};
-use tokio::sync::{Notify, oneshot};
+use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 
-use crate::hub::{Hub, In, Neighbours, Out, SubscriberId, Ticket};
+use crate::hub::{Hub, LocalEvent, SubscriberId, Ticket};
 use crate::message::{Filter, Refusal, Space};
 use crate::settings::Settings;
 use crate::watch::{Watch, WatchError};
 pub use streams::{Subscription, TooSlow, Watching};
 
-/// The name of the service, and of its rights.
-pub(crate) const NAME: &str = "pubsub";
 /// How long a watch may take to begin.
 const BEGUN_WITHIN: Duration = Duration::from_secs(10);
 
@@ -42,21 +37,16 @@ pub struct PubSub(pub(crate) Arc<Shared>);
 pub(crate) struct Shared {
     pub handle: Handle<Kv>,
     pub settings: Settings,
-    state: Mutex<State>,
-    casts: OnceLock<Casts>,
-    /// Signals that the hub's deadline is earlier than the timer.
-    rearm: Notify,
-    /// Signals a cast to those who wait for a peer.
-    heard: Notify,
-    is_closed: AtomicBool,
+    pub hub: ServiceHandle<Hub, Clients>,
+    is_closed: Arc<AtomicBool>,
 }
 
-pub(crate) struct State {
-    pub hub: Hub,
-    pub out: Outbox<Out>,
+/// The clients that wait for the hub.
+#[derive(Default)]
+pub(crate) struct Clients {
     signals: BTreeMap<SubscriberId, Arc<Signal>>,
     syncs: BTreeMap<Ticket, oneshot::Sender<()>>,
-    armed: Option<Instant>,
+    is_closed: Arc<AtomicBool>,
 }
 
 /// What a subscriber or a watch can learn without the lock.
@@ -75,46 +65,13 @@ impl PubSub {
     /// When the node has it already.
     #[must_use]
     pub fn start(handle: Handle<Kv>, settings: Settings) -> Self {
-        let hub = Hub::new(settings, RandomState::new().hash_one(handle.id()), handle.is_sidecar());
-        let state = State {
-            hub,
-            out: Outbox::new(),
-            signals: BTreeMap::new(),
-            syncs: BTreeMap::new(),
-            armed: None,
-        };
-        let shared = Arc::new(Shared {
-            handle: handle.clone(),
-            settings,
-            state: Mutex::new(state),
-            casts: OnceLock::new(),
-            rearm: Notify::new(),
-            heard: Notify::new(),
-            is_closed: AtomicBool::new(false),
-        });
-        let weak = Arc::downgrade(&shared);
-        let casts = handle.casts(NAME, move |from, packet| {
-            if let Some(shared) = weak.upgrade() {
-                shared.tell(In::Cast(from, &packet));
-                shared.heard.notify_waiters();
-            }
-        });
-        let casts = shared.casts.get_or_init(|| casts.expect("a node has one pub/sub")).clone();
-        let weak = Arc::downgrade(&shared);
-        handle.on_announced(move |records| {
-            // The heads of collections are announced too, apart from updates.
-            if let Some(shared) =
-                weak.upgrade().filter(|_| records.first().is_some_and(Update::is_announced))
-            {
-                shared.tell(In::Announced(records));
-            }
-        });
-        let metrics = metrics::Metrics(Arc::downgrade(&shared));
+        let clients = Clients::default();
+        let is_closed = Arc::clone(&clients.is_closed);
+        let new = |start: Start| Hub::new(settings, start.seed, start.is_sidecar);
+        let hub = handle.start_service(new, clients).expect("a node has one pub/sub");
+        let metrics = metrics::Metrics(hub.clone());
         handle.register(|registry| registry.register_collector(Box::new(metrics)));
-        shared.meet_neighbours(&casts);
-        let running = Running(Arc::clone(&shared));
-        handle.spawn(move || running.run(casts));
-        Self(shared)
+        Self(Arc::new(Shared { handle, settings, hub, is_closed }))
     }
 
     /// Publishes a message. Returns the number of subscriptions that it is on its way to, on all nodes that are up.
@@ -130,7 +87,7 @@ impl PubSub {
         payload: impl AsRef<[u8]>,
     ) -> Result<u64, Refusal> {
         let message = (Space::Topics, topic.as_ref(), payload.as_ref());
-        self.0.with_room(|state| state.hub.publish(message, &mut state.out)).await
+        self.0.with_room(|state| state.service.publish(message, &mut state.out)).await
     }
 
     /// Subscribes. Once it returns, all nodes that answer send what is published there.
@@ -203,7 +160,9 @@ impl PubSub {
 
     /// Ends all subscriptions and watches of Rust and HTTP clients. Call it before the fronts stop, which wait for them.
     pub fn close(&self) {
-        self.0.close();
+        let mut wakers = Vec::new();
+        self.0.hub.lock().callers.close(&mut wakers);
+        wakers.into_iter().for_each(Waker::wake);
     }
 
     /// Waits until the peers that answer have all messages so far. Call it before the node stops.
@@ -214,147 +173,30 @@ impl PubSub {
     }
 }
 
-/// Ends all streams when the node's threads end.
-struct Running(Arc<Shared>);
-
-impl Running {
-    async fn run(self, casts: Casts) {
-        self.0.run(casts).await;
-    }
-}
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        self.0.close();
-        self.0.lock().syncs.clear();
-    }
-}
-
 impl Shared {
-    /// Wakes the hub at its deadlines, and tells it of the cluster.
-    async fn run(self: &Arc<Self>, mut casts: Casts) {
-        loop {
-            self.call(|_, _| ());
-            let armed = {
-                let mut state = self.lock();
-                state.armed = state.hub.deadline();
-                state.armed
-            };
-            let pause =
-                armed.map_or(Duration::from_secs(3_600), |at| at.since(self.handle.now().tick));
-            tokio::select! {
-                biased;
-                () = casts.changed() => self.meet_neighbours(&casts),
-                () = self.rearm.notified() => {}
-                () = sleep(pause) => {}
-            }
-        }
-    }
-
-    fn meet_neighbours(self: &Arc<Self>, casts: &Casts) {
-        let (own, view) = (self.handle.name().seat(), self.handle.view());
-        let linked = casts.linked();
-        let neighbours = Neighbours::of(own, &view, &linked);
-        self.lock().hub.note_links(linked);
-        self.tell(In::Neighbours(neighbours));
-        self.heard.notify_waiters();
-    }
-
-    fn tell(self: &Arc<Self>, input: In<'_>) {
-        self.call(|state, now| state.hub.handle(now, input, &mut state.out));
-    }
-
-    fn lock(&self) -> std::sync::MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub fn look<T>(&self, look: impl FnOnce(&Hub) -> T) -> T {
-        look(&self.lock().hub)
+        look(&self.hub.lock().service)
     }
 
-    /// Calls the hub in a way that gives it nothing to do.
-    pub fn touch<T>(&self, touch: impl FnOnce(&mut Hub) -> T) -> T {
-        touch(&mut self.lock().hub)
+    /// Publishes without waiting for a peer.
+    #[cfg(feature = "fronts")]
+    pub fn publish(&self, message: (Space, &[u8], &[u8])) -> Result<u64, Refusal> {
+        self.hub.call(|state, _| state.service.publish(message, &mut state.out))
     }
 
-    /// Calls the hub, and performs what follows.
-    pub fn call<T>(self: &Arc<Self>, call: impl FnOnce(&mut State, Now) -> T) -> T {
-        let (mut locked, mut woken) = (self.lock(), Vec::new());
-        let (state, now) = (&mut *locked, self.handle.now());
-        let result = call(state, now);
-        state.hub.wake(now, &mut state.out);
-        self.perform(state, &mut woken);
-        let deadline = state.hub.deadline();
-        if deadline.is_some_and(|at| state.armed.is_none_or(|armed| at < armed)) {
-            state.armed = deadline;
-            self.rearm.notify_one();
-        }
-        drop(locked);
-        woken.iter().for_each(|signal| signal.waker.wake());
-        result
-    }
-
-    /// As [`Shared::call`], once no peer holds publishers up.
-    pub async fn with_room<T>(self: &Arc<Self>, mut publish: impl FnMut(&mut State) -> T) -> T {
-        loop {
-            let heard = self.heard.notified();
-            let pause = self.call(|state, now| match state.hub.holds_until(now) {
-                Some(until) => Err(until.since(now.tick)),
-                None => Ok(publish(state)),
-            });
-            match pause {
-                Ok(result) => return result,
-                // Either way it is time to look again.
-                Err(pause) => _ = timeout(pause, heard).await,
-            }
-        }
-    }
-
-    /// Casts are sent under the lock, which keeps their order.
-    fn perform(self: &Arc<Self>, state: &mut State, woken: &mut Vec<Arc<Signal>>) {
-        while let Some(order) = state.out.pop() {
-            let (id, is_dropped) = match order {
-                Out::Wake(id) => (id, false),
-                Out::Dropped(id) => {
-                    tracing::warn!("a subscriber is dropped: {TooSlow}");
-                    (id, true)
-                }
-                Out::Cast { to, payload } => {
-                    self.casts
-                        .get()
-                        .into_iter()
-                        .for_each(|casts| _ = casts.send(to, payload.clone()));
-                    continue;
-                }
-                Out::Ask(ticket, command) => {
-                    self.ask(ticket, command);
-                    continue;
-                }
-                Out::Synced(ticket) => {
-                    state.syncs.remove(&ticket).into_iter().for_each(|waiter| _ = waiter.send(()));
-                    continue;
-                }
-            };
-            if let Some(signal) = state.signals.get(&id) {
-                signal.is_ready.store(true, Ordering::Release);
-                signal.is_dropped.fetch_or(is_dropped, Ordering::Release);
-                woken.push(Arc::clone(signal));
-            }
-        }
-    }
-
-    fn ask(self: &Arc<Self>, ticket: Ticket, command: Command) {
-        let shared = Arc::clone(self);
-        self.handle.spawn(move || async move {
-            let reply = shared.handle.ask(command).await;
-            shared.tell(In::Reply(ticket, reply));
+    /// Calls the hub, once no peer holds publishers up.
+    pub async fn with_room<T>(&self, mut publish: impl FnMut(&mut Hosted<Hub, Clients>) -> T) -> T {
+        let published = self.hub.retry(|state, now| match state.service.holds_until(now) {
+            Some(until) => Err(until),
+            None => Ok(publish(state)),
         });
+        published.await
     }
 
     /// Waits until the peers know this node's subscriptions.
-    pub async fn sync(self: &Arc<Self>) {
+    pub async fn sync(&self) {
         let (done, synced) = oneshot::channel();
-        self.call(|state, now| state.syncs.insert(state.hub.sync(now), done));
+        self.hub.call(|state, now| state.callers.syncs.insert(state.service.sync(now), done));
         if !self.is_closed() {
             // The node may stop meanwhile.
             let _ = synced.await;
@@ -365,22 +207,49 @@ impl Shared {
         self.is_closed.load(Ordering::Acquire)
     }
 
-    fn close(&self) {
-        self.is_closed.store(true, Ordering::Release);
-        let signals: Vec<_> = self.lock().signals.values().cloned().collect();
-        signals.iter().for_each(|signal| signal.waker.wake());
+    /// Removes a subscriber or a watch.
+    fn remove(&self, id: SubscriberId) {
+        self.hub.call(|state, _| {
+            state.callers.signals.remove(&id);
+            state.service.remove(id);
+        });
     }
 }
 
-impl State {
+impl Clients {
     /// The signal of a new subscriber or watch.
-    pub fn signal_of(&mut self, id: SubscriberId) -> Arc<Signal> {
+    fn signal_of(&mut self, id: SubscriberId) -> Arc<Signal> {
         Arc::clone(self.signals.entry(id).or_default())
     }
 
-    pub fn remove(&mut self, id: SubscriberId) {
-        self.signals.remove(&id);
-        self.hub.remove(id);
+    fn close(&self, wakers: &mut Vec<Waker>) {
+        self.is_closed.store(true, Ordering::Release);
+        wakers.extend(self.signals.values().filter_map(|signal| signal.waker.take()));
+    }
+}
+
+impl Callers<LocalEvent> for Clients {
+    fn deliver(&mut self, event: LocalEvent, wakers: &mut Vec<Waker>) {
+        let (id, is_dropped) = match event {
+            LocalEvent::Wake(id) => (id, false),
+            LocalEvent::Dropped(id) => {
+                tracing::warn!("a subscriber is dropped: {TooSlow}");
+                (id, true)
+            }
+            LocalEvent::Synced(ticket) => {
+                return self.syncs.remove(&ticket).into_iter().for_each(|it| _ = it.send(()));
+            }
+        };
+        if let Some(signal) = self.signals.get(&id) {
+            signal.is_ready.store(true, Ordering::Release);
+            signal.is_dropped.fetch_or(is_dropped, Ordering::Release);
+            wakers.extend(signal.waker.take());
+        }
+    }
+
+    fn stop(&mut self, wakers: &mut Vec<Waker>) {
+        self.close(wakers);
+        self.syncs.clear();
     }
 }
 

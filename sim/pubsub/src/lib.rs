@@ -16,7 +16,7 @@ use std::time::Duration;
 use peer_ring_core::app::{App, Apps};
 use peer_ring_core::coordinator::Ask;
 use peer_ring_core::id::AppId;
-use peer_ring_core::ring::{self, Ring};
+use peer_ring_core::ring;
 use peer_ring_kv_core::history::History;
 use peer_ring_kv_core::namespace::Definition;
 use peer_ring_kv_core::{Action, Command, Kv, Namespace, Namespaces};
@@ -108,16 +108,6 @@ impl Settings {
         definition.settings.n = NonZeroU8::new(self.replicas as u8).unwrap_or(NonZeroU8::MIN);
         namespaces.insert(Namespace::default(), definition);
         Kv::new(namespaces)
-    }
-
-    /// The request for a command, at a node with this ring.
-    fn ask(&self, ring: Option<&Ring>, command: &Command, timeout: Duration) -> Ask {
-        let mut store = self.store();
-        ring.and_then(Ring::definitions).into_iter().for_each(|all| store.define(all));
-        Ask {
-            defined_at: ring.map(Ring::defined_at).unwrap_or_default(),
-            ..ask::of(&store, command, timeout)
-        }
     }
 
     fn of_hub(&self) -> peer_ring_pubsub::Settings {
@@ -221,7 +211,7 @@ impl Subject for Hubs {
         let action = call.action(asking.id, asking.wall);
         let command =
             Command { namespace: Namespace::default(), quorum: Default::default(), action };
-        settings.ask(asking.ring, &command, asking.timeout)
+        ask::under(settings.store(), asking.ring, &command, asking.timeout)
     }
 
     fn read_reply(&self, _: &Call, reply: &[u8]) -> Reply {

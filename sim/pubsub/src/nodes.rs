@@ -1,16 +1,14 @@
-//! Runs the hub of each node, as the runtime does in production, and plays its clients.
+//! Plays the clients of each node's hub.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use peer_ring_core::actor::Outbox;
-use peer_ring_core::app::App;
 use peer_ring_core::id::Epoch;
 use peer_ring_core::key::Partitions;
-use peer_ring_kv_core::Kv;
-use peer_ring_pubsub::hub::{In, Neighbours, Out, SubscriberId, Ticket};
+use peer_ring_pubsub::hub::{In, LocalEvent, Neighbours, Out, SubscriberId};
 use peer_ring_pubsub::{Filter, Hub, Space};
 use peer_ring_sim_core::check::Violation;
+use peer_ring_sim_core::service::{Hosted, Services};
 use peer_ring_sim_core::world::time::{Moment, Time};
 use peer_ring_sim_core::world::{NodeIndex, ServiceEvent, World};
 
@@ -19,7 +17,6 @@ use crate::topics::{HEALED_AFTER, Life, Subscriber, Subscription, Topics, before
 use crate::watches::{Watcher, Watches};
 use crate::{INTEREST, Settings};
 
-const POLL_TIMEOUT: Duration = Duration::from_secs(2);
 /// Every second hub hears of a ring so much later than its node's shards.
 const RING_LAG: Duration = Duration::from_millis(400);
 /// Longer than messages and polls take on a healed cluster.
@@ -28,23 +25,16 @@ const DONE_WITHIN: Duration = Duration::from_secs(4);
 /// The hubs of a run, and their clients.
 #[derive(Default)]
 pub struct Nodes {
-    hubs: BTreeMap<NodeIndex, Hosted>,
+    hubs: Services<Hub>,
+    /// The ring that each hub has been told of, and when that was last its node's.
+    rings: BTreeMap<NodeIndex, (Option<(Epoch, Partitions)>, Time)>,
     topics: Topics,
     pub(crate) watches: Watches,
     /// When the last call was made. From then on every client takes what comes at once.
     ended: Option<Moment>,
     /// The subscriptions that were just confirmed. Another node publishes for each at once.
     confirmed: Vec<(NodeIndex, Filter)>,
-    out: Outbox<Out>,
     violation: Option<Violation>,
-}
-
-struct Hosted {
-    start: u32,
-    hub: Hub,
-    armed: Option<Time>,
-    /// The ring that it has been told of, and when that was last the node's.
-    ring: (Option<(Epoch, Partitions)>, Time),
 }
 
 impl Nodes {
@@ -104,27 +94,9 @@ impl Nodes {
         event: ServiceEvent,
     ) -> Result<(), Violation> {
         self.prepare(settings, world, node);
-        let (now, Hosted { hub, armed, .. }) =
-            (world.clock(node), self.hubs.get_mut(&node).expect("it is prepared"));
-        match event {
-            ServiceEvent::Cast(from, packet) => {
-                hub.handle(now, In::Cast(from, &packet), &mut self.out)
-            }
-            ServiceEvent::Announced(records) => {
-                hub.handle(now, In::Announced(&records), &mut self.out)
-            }
-            ServiceEvent::Reply(number, result) => {
-                let reply = result.map(|it| {
-                    Kv::decode_reply(&it).expect("the store answers in its own encoding")
-                });
-                hub.handle(
-                    now,
-                    In::Reply(Ticket(number & u64::from(u32::MAX)), reply),
-                    &mut self.out,
-                );
-            }
-            ServiceEvent::Wake => _ = armed.take_if(|at| *at <= world.now().at),
-            ServiceEvent::Changed => {}
+        // It has just heard of its cluster, with the sidecars and the lag of this run.
+        if !matches!(event, ServiceEvent::Changed) {
+            self.hubs.serve(world, node, event);
         }
         self.flush(settings, world, node);
         while let Some((at, filter)) = self.confirmed.pop() {
@@ -206,7 +178,7 @@ impl Nodes {
         is_direct
             && world.is_up(from)
             && world.starts(from) == start
-            && self.hubs[&from].hub.counts().lost == 0
+            && self.hubs[from].service.counts().lost == 0
     }
 
     fn publish_all(
@@ -235,24 +207,16 @@ impl Nodes {
     /// Gives a node that has started a new hub, forgets the clients of nodes that are down, and tells the hub
     /// of its cluster.
     fn prepare(&mut self, settings: &Settings, world: &World, node: NodeIndex) {
-        let gone = self
-            .hubs
-            .iter()
-            .filter(|(node, it)| !world.is_up(**node) || world.starts(**node) != it.start);
-        for gone in gone.map(|it| *it.0).collect::<Vec<_>>() {
-            self.hubs.remove(&gone);
+        for gone in self.hubs.remove_stopped(world) {
+            self.rings.remove(&gone);
             self.topics.subscribers.retain(|at, _| at.0 != gone);
             self.watches.watchers.values_mut().for_each(|it| _ = it.at.take_if(|at| at.0 == gone));
         }
-        let start = world.starts(node);
-        let run = (u64::from(node.0) << 32 | u64::from(start)).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        let new = || Hosted {
-            start,
-            hub: Hub::new(settings.of_hub(), run, is_sidecar(settings, node)),
-            armed: None,
-            ring: Default::default(),
-        };
-        let Hosted { hub, ring, .. } = self.hubs.entry(node).or_insert_with(new);
+        self.hubs.start(world, node, |start| {
+            Hub::new(settings.of_hub(), start.seed, is_sidecar(settings, node))
+        });
+        let Hosted { service: hub, out, .. } = &mut self.hubs[node];
+        let ring = self.rings.entry(node).or_default();
         let view = world.view(node).expect("it is up");
         let mut neighbours = Neighbours::of(world.seat(node), view, &world.casting(node));
         hub.note_links(world.casting(node));
@@ -267,47 +231,29 @@ impl Nodes {
             *ring = (neighbours.ring, now);
         }
         neighbours.ring = ring.0;
-        hub.handle(world.clock(node), In::Neighbours(neighbours), &mut self.out);
+        hub.handle(world.clock(node), In::Neighbours(neighbours), out);
     }
 
     fn hub(&mut self, node: NodeIndex) -> &mut Hub {
-        &mut self.hubs.get_mut(&node).expect("it is prepared").hub
+        &mut self.hubs[node].service
     }
 
     /// Performs all that a hub has to do.
     fn flush(&mut self, settings: &Settings, world: &mut World, node: NodeIndex) {
-        loop {
-            let Hosted { hub, armed, start, .. } =
-                self.hubs.get_mut(&node).expect("it is prepared");
-            hub.wake(world.clock(node), &mut self.out);
-            if self.out.is_empty() {
-                return hub
-                    .deadline()
-                    .into_iter()
-                    .for_each(|at| world.wake_service(node, at, armed));
-            }
-            // Callers have different ids in all of a run.
-            let life = u64::from(node.0) << 48 | u64::from(*start) << 32;
-            while let Some(order) = self.out.pop() {
-                match order {
-                    Out::Cast { to, payload } => world.cast(node, to, payload),
-                    Out::Ask(ticket, command) => {
-                        let ring = world.view(node).and_then(|view| view.ring.as_deref());
-                        let ask = settings.ask(ring, &command, POLL_TIMEOUT);
-                        world.ask_for_service(node, life | ticket.0, ask);
-                    }
-                    Out::Wake(id) => self.wake(world, node, id),
-                    Out::Dropped(id) => {
-                        self.subscriber(node, id).into_iter().for_each(|at| self.leave(at))
-                    }
-                    Out::Synced(ticket) => {
-                        let here = self.topics.subscribers.iter_mut().filter(|it| it.0.0 == node);
-                        for (filter, it) in here.flat_map(|it| &mut it.1.subscriptions) {
-                            let own = it.unconfirmed.take_if(|own| *own == ticket);
-                            self.confirmed.extend(own.map(|_| (node, filter.clone())));
-                        }
+        while let Some(event) = self.hubs.next_event(world, node, || settings.store()) {
+            match event {
+                LocalEvent::Wake(id) => self.wake(world, node, id),
+                LocalEvent::Dropped(id) => {
+                    self.subscriber(node, id).into_iter().for_each(|at| self.leave(at))
+                }
+                LocalEvent::Synced(ticket) => {
+                    let here = self.topics.subscribers.iter_mut().filter(|it| it.0.0 == node);
+                    for (filter, it) in here.flat_map(|it| &mut it.1.subscriptions) {
+                        let own = it.unconfirmed.take_if(|own| *own == ticket);
+                        self.confirmed.extend(own.map(|_| (node, filter.clone())));
                     }
                 }
+                _ => unreachable!("the clients know every event of their hub"),
             }
         }
     }
@@ -334,19 +280,19 @@ impl Nodes {
         node: NodeIndex,
         topic: &str,
     ) -> Option<u64> {
-        let Hosted { hub, start, .. } = self.hubs.get_mut(&node)?;
+        let (Hosted { service: hub, out, .. }, start) = (&mut self.hubs[node], world.starts(node));
         if hub.holds_until(world.clock(node)).is_some()
             || hub.receivers_of((Space::Topics, b"", b"")).is_err()
         {
             return None;
         }
         let content =
-            self.topics.publish(world, (node, *start), topic, |it| is_served(settings, world, it));
-        hub.publish((Space::Topics, topic.as_bytes(), content.as_bytes()), &mut self.out).ok()
+            self.topics.publish(world, (node, start), topic, |it| is_served(settings, world, it));
+        hub.publish((Space::Topics, topic.as_bytes(), content.as_bytes()), out).ok()
     }
 
     fn subscribe(&mut self, world: &World, at: (NodeIndex, u8), filter: Filter) {
-        let hub = &mut self.hubs.get_mut(&at.0).expect("it is prepared").hub;
+        let hub = &mut self.hubs[at.0].service;
         let new = || Subscriber { id: hub.add_subscriber(), subscriptions: BTreeMap::new() };
         let subscriber = self.topics.subscribers.entry(at).or_insert_with(new);
         hub.subscribe(subscriber.id, &filter).expect("it is within the limits");
@@ -357,7 +303,7 @@ impl Nodes {
     fn take(&mut self, world: &World, at: (NodeIndex, u8)) {
         let Some(id) = self.topics.subscribers.get(&at).map(|it| it.id) else { return };
         // Its drop may be among the orders that are not performed yet.
-        if self.out.iter().any(|it| matches!(it, Out::Dropped(dropped) if *dropped == id)) {
+        if self.hubs[at.0].out.iter().any(|it| matches!(it, Out::Dropped(it) if *it == id)) {
             return;
         }
         let mut taken = VecDeque::new();

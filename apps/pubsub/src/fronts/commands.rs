@@ -88,9 +88,7 @@ impl RedisCommand for Publish {
         let (shared, topic, payload) =
             (Arc::clone(&self.pubsub.0), topic.to_vec(), payload.to_vec());
         // Its size has been checked.
-        let publish = move || {
-            _ = shared.call(|state, _| state.hub.publish((space, &topic, &payload), &mut state.out))
-        };
+        let publish = move || _ = shared.publish((space, &topic, &payload));
         Ok(Deferred { reply, effect: Box::new(publish) })
     }
 
@@ -100,7 +98,7 @@ impl RedisCommand for Publish {
                 for request in requests {
                     let count = self
                         .message(request)
-                        .and_then(|message| Ok(state.hub.publish(message, &mut state.out)?));
+                        .and_then(|message| Ok(state.service.publish(message, &mut state.out)?));
                     match count {
                         Ok(count) => replies.succeed(|writer| writer.integer(count.cast_signed())),
                         Err(Refused(code, why)) => replies.refuse_as(code, why),

@@ -28,8 +28,9 @@ use percent_encoding::percent_decode_str;
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
+use crate::hub::service::NAME;
 use crate::message::{Filter, Refusal};
-use crate::node::{NAME, PubSub};
+use crate::node::PubSub;
 use crate::watch::{Watch, WatchError};
 use problem::Problem;
 

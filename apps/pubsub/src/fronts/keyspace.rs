@@ -96,10 +96,14 @@ impl Feed {
         let mut tracker = self.tracker();
         change(&mut tracker);
         if !tracker.due.is_empty() {
-            self.pubsub.0.call(|state, _| {
+            self.pubsub.0.hub.call(|state, _| {
                 for (id, notice) in tracker.due.drain(..) {
                     let (topic, content) = notice.parts();
-                    state.hub.deliver(id, (Space::Invalidations, topic, &content), &mut state.out);
+                    state.service.deliver(
+                        id,
+                        (Space::Invalidations, topic, &content),
+                        &mut state.out,
+                    );
                 }
             });
         }
@@ -177,7 +181,7 @@ impl Feed {
                 let topic = [format!("__{kind}@{database}__:").as_bytes(), about].concat();
                 let message = (Space::Keyspace, &topic[..], payload);
                 // This space has no limits.
-                let _ = self.pubsub.0.call(|state, _| state.hub.publish(message, &mut state.out));
+                let _ = self.pubsub.0.publish(message);
             }
         }
     }

@@ -69,8 +69,8 @@ impl RedisSubscriber {
                 ));
             }
         }
-        shared.call(|state, _| {
-            let hub = &mut state.hub;
+        shared.hub.call(|state, _| {
+            let hub = &mut state.service;
             if is_end {
                 // What was published before comes before the reply.
                 self.subscription.take_all(hub);

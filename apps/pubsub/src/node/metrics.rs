@@ -1,23 +1,21 @@
 //! The hub's counts, as metrics.
 
 use std::fmt;
-use std::sync::Weak;
 
+use peer_ring::ServiceHandle;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::metrics::MetricType;
 
-use super::Shared;
+use super::Clients;
 use crate::hub::Hub;
 
 #[derive(Debug)]
-pub(super) struct Metrics(pub Weak<Shared>);
+pub(super) struct Metrics(pub ServiceHandle<Hub, Clients>);
 
 impl Collector for Metrics {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let Some(counts) = self.0.upgrade().map(|shared| shared.look(Hub::counts)) else {
-            return Ok(());
-        };
+        let counts = self.0.lock().service.counts();
         for (name, help, value) in [
             (
                 "pubsub_published",

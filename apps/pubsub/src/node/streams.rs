@@ -47,9 +47,9 @@ pub struct Watching {
 
 impl Subscription {
     pub(crate) fn new(shared: &Arc<Shared>) -> Self {
-        let (id, signal) = shared.call(|state, _| {
-            let id = state.hub.add_subscriber();
-            (id, state.signal_of(id))
+        let (id, signal) = shared.hub.call(|state, _| {
+            let id = state.service.add_subscriber();
+            (id, state.callers.signal_of(id))
         });
         Self { shared: Arc::clone(shared), id, signal, taken: VecDeque::new(), has_ended: false }
     }
@@ -63,27 +63,28 @@ impl Subscription {
         filters: impl IntoIterator<Item = Filter>,
     ) -> Result<(), Refusal> {
         let filters: Vec<_> = filters.into_iter().collect();
-        self.shared
-            .call(|state, _| filters.iter().try_for_each(|it| state.hub.subscribe(self.id, it)))?;
+        self.shared.hub.call(|state, _| {
+            filters.iter().try_for_each(|it| state.service.subscribe(self.id, it))
+        })?;
         self.shared.sync().await;
         Ok(())
     }
 
     /// From now on, the stream also yields a [gap](Delivery::is_gap) wherever messages may be missing.
     pub fn report_gaps(&mut self) {
-        self.shared.touch(|hub| hub.report_gaps(self.id));
+        self.shared.hub.lock().service.report_gaps(self.id);
     }
 
     /// Ends one subscription. The stream yields no further message for it.
     pub fn unsubscribe(&mut self, filter: &Filter) {
-        self.shared.call(|state, _| state.hub.unsubscribe(self.id, filter));
+        self.shared.hub.call(|state, _| state.service.unsubscribe(self.id, filter));
         self.taken.retain(|delivery| !delivery.is_for(filter));
     }
 
     /// Moves some waiting messages to `taken`.
     pub(crate) fn take(&mut self) {
-        let shared = &self.shared;
-        shared.touch(|hub| take(hub, self.id, &self.signal, TAKE_BYTES_MAX, &mut self.taken));
+        let hub = &mut self.shared.hub.lock().service;
+        take(hub, self.id, &self.signal, TAKE_BYTES_MAX, &mut self.taken);
     }
 
     /// Moves all of them.
@@ -128,14 +129,15 @@ impl Stream for Subscription {
 
 impl Drop for Subscription {
     fn drop(&mut self) {
-        self.shared.call(|state, _| state.remove(self.id));
+        self.shared.remove(self.id);
     }
 }
 
 impl Watching {
     pub(super) fn new(shared: &Arc<Shared>, watch: Watch) -> Result<Self, WatchError> {
-        let (id, signal) = shared
-            .call(|state, now| state.hub.watch(now, watch).map(|id| (id, state.signal_of(id))))?;
+        let (id, signal) = shared.hub.call(|state, now| {
+            state.service.watch(now, watch).map(|id| (id, state.callers.signal_of(id)))
+        })?;
         Ok(Self { shared: Arc::clone(shared), id, signal, first: None, has_ended: false })
     }
 }
@@ -152,7 +154,7 @@ impl Stream for Watching {
         if this.has_ended || this.shared.is_closed() {
             return Poll::Ready(None);
         }
-        let event = this.shared.call(|state, _| state.hub.next_event(this.id));
+        let event = this.shared.hub.call(|state, _| state.service.next_event(this.id));
         this.has_ended = matches!(event, Some(Err(_)));
         event.map_or(Poll::Pending, |event| Poll::Ready(Some(event)))
     }
@@ -160,6 +162,6 @@ impl Stream for Watching {
 
 impl Drop for Watching {
     fn drop(&mut self) {
-        self.shared.call(|state, _| state.remove(self.id));
+        self.shared.remove(self.id);
     }
 }
