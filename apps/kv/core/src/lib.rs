@@ -35,6 +35,8 @@ pub mod resp;
 pub mod siblings;
 pub mod ttl;
 mod unmet;
+#[doc(hidden)]
+pub mod waiters;
 
 pub use app::{Action, Command, Expiry, Found, Kv, Quorum, Reply, split_record_key};
 pub use namespace::{Consistency, Namespace, Namespaces};

@@ -18,7 +18,7 @@ use super::{Found, NamespaceAdmin};
 use crate::app::{Action, Command, Quorum, Reply};
 use crate::history::{Answer, Query};
 use crate::namespace::Namespace;
-use crate::waiters::Waiters;
+use crate::waiters;
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// The pause between attempts while something is left to do.
@@ -31,7 +31,7 @@ impl NamespaceAdmin {
     /// collections, for as long as the future is polled. The [fronts](crate::fronts::serve) run it. A program without them must, on every node.
     pub async fn purge(self) -> Infallible {
         // As an owner, this node wakes the clients that wait at others.
-        Waiters::of(&self.handle);
+        waiters::service(&self.handle);
         tokio::select! {
             never = self.follow_namespaces() => never,
             never = super::orphans::sweep(&self.handle) => never,

@@ -46,7 +46,7 @@ use crate::redis::command::named;
 use crate::redis::row::Row;
 use crate::redis::{Op, Program, Value, Words};
 use crate::rejection::Rejection;
-use crate::waiters::{Waiters, may_pass};
+use crate::waiters::{Waiter, may_pass};
 
 type Result<T> = std::result::Result<T, QueueError>;
 
@@ -219,7 +219,8 @@ impl Queue {
         if !receive.wait.is_zero() {
             let keys: Vec<_> =
                 (0..self.shards().await?).map(|shard| shard_key(&self.name, shard)).collect();
-            waiter = Some(Waiters::of(handle).enter(
+            waiter = Some(Waiter::enter(
+                handle,
                 &self.client.namespace,
                 keys.iter(),
                 Some(self.group.as_bytes()),
@@ -237,7 +238,7 @@ impl Queue {
                 biased;
                 () = &mut stop => return result,
                 () = tokio::time::sleep_until(deadline.into()) => return result,
-                () = waiter.woken(handle) => {}
+                () = waiter.woken() => {}
                 () = tokio::time::sleep(due.unwrap_or_default().min(TIMEOUT_MAX)), if due.is_some() => {}
             }
             if !may_go_on() {

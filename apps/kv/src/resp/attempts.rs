@@ -3,7 +3,6 @@
 //! Each **attempt** is a change that runs the command once, without waiting. Keys of several tags are tried one by
 //! one, in order. Nothing is held at the owners between attempts, so a failover loses no waiter.
 
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -17,7 +16,7 @@ use crate::redis::collections::blocking::{Read, one_by_one, timeout};
 use crate::redis::command::named;
 use crate::redis::row::Row;
 use crate::redis::{CommandError, Op, Program, Shape, Value, Words, position};
-use crate::waiters::{Waiter, Waiters};
+use crate::waiters::Waiter;
 
 /// After so long without an answer, or if no write has caused it, an attempt begins with a read. The owners may be out
 /// of reach by then, and an attempt that fails may have taken an element.
@@ -62,12 +61,12 @@ impl Attempts {
     }
 
     /// Enters it among the node's waiters.
-    pub fn waiter(&self, waiters: &Arc<Waiters>) -> Waiter {
+    pub fn waiter(&self, handle: &Handle<Kv>) -> Waiter {
         let turn = match self.read() {
             Some(read) => read.group.map(|at| &self.whole.words[at][..]),
             None => Some(self.row.spec.group.as_str().as_bytes()),
         };
-        waiters.enter(&self.namespace, self.whole.keys(), turn)
+        Waiter::enter(handle, &self.namespace, self.whole.keys(), turn)
     }
 
     /// Tries all keys once. `None` if there is nothing yet.

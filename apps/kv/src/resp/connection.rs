@@ -21,7 +21,7 @@ use super::port::SessionPort;
 use super::session::{NextAction, Session, Work};
 use crate::app::Kv;
 use crate::client::KvClient;
-use crate::waiters::{Waiters, may_pass};
+use crate::waiters::{self, may_pass};
 
 /// After a request that took this long, the replies so far are sent before the next one starts.
 const SLOW_REQUEST: Duration = Duration::from_millis(5);
@@ -100,7 +100,7 @@ impl connection::Session for Session<SessionPort> {
         mut stopping: Pin<&mut impl Future<Output = ()>>,
     ) -> Result<bool, CloseReason> {
         let handle = connection.session.node().handle.clone();
-        let waiter = attempts.timeout.map(|_| attempts.waiter(&Waiters::of(&handle)));
+        let waiter = attempts.timeout.map(|_| attempts.waiter(&handle));
         let timeout = attempts.timeout.filter(|timeout| !timeout.is_zero());
         let deadline = timeout.and_then(|timeout| Instant::now().checked_add(timeout));
         loop {
@@ -111,8 +111,7 @@ impl connection::Session for Session<SessionPort> {
                 .as_ref()
                 .map_or_else(|it| may_pass(it) && !it.may_have_happened(), Option::is_none);
             if let Some(waiter) = waiter.as_ref().filter(|_| goes_on) {
-                match connection.wait(|| waiter.woken(&handle), deadline, stopping.as_mut()).await?
-                {
+                match connection.wait(|| waiter.woken(), deadline, stopping.as_mut()).await? {
                     WaitEnd::Woken if connection.session.may_go_on() => continue,
                     WaitEnd::Woken => {
                         return Err(CloseReason::Dropped("its user is gone or has lost a right"));
@@ -177,7 +176,7 @@ impl Session<SessionPort> {
             uptime_s,
             connections_max: front.limits.connections_max,
             is_loading,
-            blocked: Waiters::of(&handle).count(),
+            blocked: waiters::service(&handle).lock().service.count(),
             started_s: (handle.wall().0 / 1_000).saturating_sub(uptime_s),
             commands_per_second: self.store.pace.per_second(self.state.now, commands),
             metrics: &front.metrics,
