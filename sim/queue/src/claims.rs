@@ -22,6 +22,7 @@ pub const ORDER: &str = "order of a key";
 pub const DUPLICATE: &str = "duplicate";
 pub const SETTLED: &str = "settled";
 pub const EARLY: &str = "early delivery";
+pub const WOKEN: &str = "woken";
 
 /// Each claim in words.
 pub const ALL: Claims = &[
@@ -35,6 +36,7 @@ pub const ALL: Claims = &[
     (DUPLICATE, "within the window, one origin is one message"),
     (SETTLED, "no delivery begins once an acknowledgement is acknowledged"),
     (EARLY, "no message is delivered during its delay or its lease"),
+    (WOKEN, "a blocked consumer is woken by the write of its message, or else by a poll"),
 ];
 
 type Entry = EntryOf<Queues>;

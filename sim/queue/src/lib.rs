@@ -4,11 +4,13 @@
 
 #![deny(missing_docs)]
 
+pub mod blocking;
 mod call;
 mod claims;
 
 use std::fmt;
 use std::num::NonZeroU8;
+use std::time::Duration;
 
 use peer_ring_core::app::{App, Apps};
 use peer_ring_core::coordinator::Ask;
@@ -42,6 +44,9 @@ pub const BUGS: &[(&str, &[&str])] = &[
     ("duplicate-ignores-incarnation", &[LOST]),
     ("origin-is-forgotten-early", &[DUPLICATE]),
 ];
+
+/// The name of the queue.
+const QUEUE: &str = "q";
 
 /// A queue as a subject.
 #[derive(Clone, Copy, Debug)]
@@ -84,6 +89,17 @@ impl Settings {
         let consistency =
             if self.is_mixed == 0 { Consistency::Agreed } else { Consistency::Quorum };
         Kv::new(namespaces.with_consistencies([(Namespace::default(), consistency)]))
+    }
+
+    /// The request for a task, at a node with this ring.
+    fn ask(&self, ring: Option<&Ring>, shard: u16, task: queue::Task, timeout: Duration) -> Ask {
+        let step = Step { shard, shards: self.shards as u16, task };
+        let action = Action::Collection(
+            collection::Call::Queue { key: shard_key(QUEUE, shard), step }.into(),
+        );
+        let command =
+            Command { namespace: Namespace::default(), quorum: Default::default(), action };
+        ask::under(self.store(), ring, &command, timeout)
     }
 
     fn of_queue(&self) -> queue::Settings {
@@ -193,20 +209,7 @@ impl Subject for Queues {
     }
 
     fn ask(&self, settings: &Settings, call: &Call, asking: Asking<'_, Reply>) -> Ask {
-        let step = Step {
-            shard: call.shard,
-            shards: settings.shards as u16,
-            task: call.task(settings, asking.id),
-        };
-        let action = Action::Collection(
-            collection::Call::Queue { key: shard_key("q", call.shard), step }.into(),
-        );
-        let command =
-            Command { namespace: Namespace::default(), quorum: Default::default(), action };
-        let mut store = settings.store();
-        asking.ring.and_then(Ring::definitions).into_iter().for_each(|all| store.define(all));
-        let defined_at = asking.ring.map(Ring::defined_at).unwrap_or_default();
-        Ask { defined_at, ..ask::of(&store, &command, asking.timeout) }
+        settings.ask(asking.ring, call.shard, call.task(settings, asking.id), asking.timeout)
     }
 
     fn read_reply(&self, _: &Call, reply: &[u8]) -> Reply {

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use peer_ring_sim::queue::blocking::{self, Blocking};
 use peer_ring_sim::queue::{BUGS, Queues};
 use peer_ring_sim::run::swarm::{self, Options};
 use peer_ring_sim::{run, schedule};
@@ -58,4 +59,20 @@ fn more_groups_than_a_run_has_are_refused() {
     let text = text.replace("groups=1", "groups=3").replace("groups=2", "groups=3");
     let mistake = schedule::read(&Queues, &text).err().unwrap().to_string();
     assert!(mistake.contains("groups: a run has at most 2"), "{mistake}");
+}
+
+#[test]
+fn no_run_leaves_a_blocked_consumer_asleep() {
+    let options = Options { seeds: 20, ..Options::default() };
+    let report = swarm::run(&Blocking::default(), &options, |_| {});
+    assert!(report.failures.is_empty(), "{:?}", report.failures);
+}
+
+#[test]
+#[ignore = "it builds the simulator anew; .ci/long runs it"]
+fn each_bug_of_the_waiters_is_found_by_the_swarm() {
+    for (bug, claims) in blocking::BUGS {
+        let found = said(&["0", "1000", "--blocking", "--jobs", "1", "--planted", bug]);
+        assert!(found.get(1).is_some_and(|it| claims.contains(&it.as_str())), "{bug}: {found:?}");
+    }
 }
