@@ -11,4 +11,5 @@ mod peers;
 mod plain_tokio;
 mod ring_changes;
 mod scenes;
+mod services;
 mod who;
