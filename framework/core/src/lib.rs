@@ -123,6 +123,8 @@
 //! | how records move | [`handoff`] |
 //! | the orders to a disk | [`storage`] |
 //! | the app interface | [`app`] |
+//! | persistence | [`storage`] |
+//! | the app interface | [`app`], [`service`] |
 //! | the other actors | [`membership`], [`coordinator`], [`replica`] |
 //! | a shard's other parts, which are private | `persistence`, `memory`, `repartition` |
 //! | the actors, connected | [`wiring`] |
@@ -166,6 +168,7 @@ mod repartition;
 #[doc(hidden)]
 pub mod replica;
 pub mod ring;
+pub mod service;
 mod short;
 #[doc(hidden)]
 pub mod storage;
