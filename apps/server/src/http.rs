@@ -11,6 +11,7 @@ use anyhow::{Context, anyhow};
 use bytes::Bytes;
 use peer_ring::admin::api::{ErrorBody, NODE_HEADER, OperatePort};
 use peer_ring::security::Stream;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -282,15 +283,8 @@ fn not_http(answer: &[u8]) -> &'static str {
 /// Percent-encodes a path segment: unsafe bytes become `%xx`.
 #[must_use]
 pub fn segment(text: &str) -> String {
-    let mut safe = String::new();
-    for byte in text.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-            safe.push(char::from(byte));
-        } else {
-            safe += &format!("%{byte:02X}");
-        }
-    }
-    safe
+    const UNSAFE: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+    utf8_percent_encode(text, UNSAFE).to_string()
 }
 
 #[cfg(test)]

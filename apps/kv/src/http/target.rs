@@ -9,6 +9,7 @@ use axum::http::{HeaderMap, Uri};
 use bytes::Bytes;
 use peer_ring::admin::{parameter, percent_decoded, query_decoded};
 use peer_ring_fronts::HttpError;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 
 use super::problem::Problem;
 
@@ -81,24 +82,14 @@ fn in_header(uri: &Uri, headers: &HeaderMap) -> Option<Result<Vec<u8>, Problem>>
 
 /// Encodes a key for use in a URL, after the namespace and a slash.
 pub(super) fn in_url(key: &[u8]) -> String {
-    let text = percent_encoded(key);
+    const RESERVED: &AsciiSet =
+        &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+    const ESCAPED: &AsciiSet = &RESERVED.remove(b':').remove(b'@');
+    let text = percent_encode(key, ESCAPED).to_string();
     match key {
         b"." | b".." => format!("?{KEY}={text}"),
         _ => text,
     }
-}
-
-fn percent_encoded(key: &[u8]) -> String {
-    let mut text = String::with_capacity(key.len());
-    for byte in key {
-        match byte {
-            b'A'..=b'Z' | b'a'..=b'z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'~' | b':' | b'@' => {
-                text.push(char::from(*byte));
-            }
-            _ => text.push_str(&format!("%{byte:02X}")),
-        }
-    }
-    text
 }
 
 #[cfg(test)]

@@ -50,6 +50,7 @@ use peer_ring_core::id::{PartitionId, Seat};
 use peer_ring_core::key::Key;
 use peer_ring_core::ring::{Member, Ring};
 use peer_ring_core::view::{PeerState, View};
+use percent_encoding::percent_decode_str;
 
 use self::api::{ErrorBody, ErrorDetail, KeyOwners, MemberReport, RingReport};
 pub use self::dashboard::dashboard;
@@ -238,21 +239,9 @@ pub fn query_decoded(text: &str) -> Option<Vec<u8>> {
 /// digits.
 #[must_use]
 pub fn percent_decoded(text: &str) -> Option<Vec<u8>> {
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.as_bytes();
-    while let Some((byte, after)) = rest.split_first() {
-        rest = after;
-        if *byte != b'%' {
-            bytes.push(*byte);
-            continue;
-        }
-        let (digits, after) = rest.split_at_checked(2)?;
-        let digit = |at: usize| char::from(digits[at]).to_digit(16);
-        let number = digit(0)? * 16 + digit(1)?;
-        bytes.push(u8::try_from(number).expect("two hexadecimal digits"));
-        rest = after;
-    }
-    Some(bytes)
+    // The library would take a bad escape literally.
+    let is_escape = |rest: &str| rest.bytes().take(2).filter(u8::is_ascii_hexdigit).count() == 2;
+    text.split('%').skip(1).all(is_escape).then(|| percent_decode_str(text).collect())
 }
 
 #[cfg(test)]
@@ -325,7 +314,7 @@ mod tests {
     fn what_is_percent_encoded_may_be_any_bytes() {
         assert_eq!(percent_decoded("a%2Fb%ff"), Some(b"a/b\xff".to_vec()));
         assert_eq!(percent_decoded("a+b"), Some(b"a+b".to_vec()));
-        for text in ["%", "%4", "%zz", "%+1"] {
+        for text in ["%", "%4", "%zz", "%+1", "%%41", "%4%41", "%41%", "%ü"] {
             assert_eq!(percent_decoded(text), None);
         }
     }

@@ -8,6 +8,7 @@ use std::fmt::Write as _;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use percent_encoding::percent_decode_str;
 use rcgen::KeyPair;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
@@ -219,7 +220,7 @@ async fn answer(
         let query: BTreeMap<&str, String> = query
             .split('&')
             .filter_map(|pair| pair.split_once('='))
-            .map(|(name, value)| (name, plain(value)))
+            .map(|(name, value)| (name, percent_decode_str(value).decode_utf8().unwrap().into()))
             .collect();
         let refused = refused(&state.lock().unwrap(), path, token.as_deref(), &query);
         if let Some((code, message)) = refused {
@@ -261,22 +262,6 @@ fn refused(
         return Some((400, format!("asked with {query:?}")));
     }
     None
-}
-
-/// Decodes URL escapes.
-fn plain(text: &str) -> String {
-    let mut plain = Vec::new();
-    let mut bytes = text.bytes();
-    while let Some(byte) = bytes.next() {
-        if byte == b'%' {
-            let hex = [bytes.next().unwrap(), bytes.next().unwrap()];
-            let hex = std::str::from_utf8(&hex).unwrap().to_owned();
-            plain.push(u8::from_str_radix(&hex, 16).unwrap());
-        } else {
-            plain.push(byte);
-        }
-    }
-    String::from_utf8(plain).unwrap()
 }
 
 async fn status(
