@@ -1,27 +1,32 @@
 //! An HTTP client for querying a running node: one request, one response of limited size.
-//!
-//! It uses HTTP/1.0, so the response ends with the connection and is never chunked. That is enough
-//! for operator commands.
 
 use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use anyhow::{Context, anyhow};
+use anyhow::{Context, anyhow, bail};
+use axum::body::Body;
 use bytes::Bytes;
+use futures::StreamExt;
+use hyper::client::conn::http1;
+use hyper::{Request, Version};
+use hyper_util::rt::TokioIo;
 use peer_ring::admin::api::{ErrorBody, NODE_HEADER, OperatePort};
-use peer_ring::security::Stream;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{self, AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
+use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 
 use crate::access::AccessArgs;
 use crate::address::{self, AddressReach};
 use crate::exit::{CommandFailure, Exit};
 
-const JSON: &str = "Content-Type: application/json\r\n";
+const JSON: (&str, &str) = ("content-type", "application/json");
+
+/// How much may be on its way between hyper and the connection.
+const PIPE_BYTES_MAX: usize = 64 * 1024;
 
 /// The maximum size of a response.
 const ANSWER_BYTES_MAX: u64 = 64 * 1024 * 1024;
@@ -41,6 +46,9 @@ pub struct NodeAnswer<Body = String> {
     /// The body.
     pub body: Body,
 }
+
+/// A response, or what has come in its place.
+type Received = Result<NodeAnswer<Bytes>, &'static str>;
 
 /// Why a request failed.
 #[derive(Debug)]
@@ -87,7 +95,7 @@ impl NodeClient<'_> {
     /// # Errors
     /// As [`NodeClient::get`].
     pub async fn get_within(self, path: &str, limit: Duration) -> Result<NodeAnswer, AskError> {
-        self.ask(self.address, path, &self.request("GET", path, "", b""), limit).await
+        self.ask(self.address, path, self.request("GET", path, &[], b"")?, limit).await
     }
 
     /// Sends an order, whose body is JSON or empty. If the node takes orders on another port, the
@@ -96,15 +104,16 @@ impl NodeClient<'_> {
     /// # Errors
     /// As [`NodeClient::get`].
     pub async fn order(self, method: &str, path: &str, body: &str) -> Result<NodeAnswer, AskError> {
-        let request = |headers: &str| self.request(method, path, headers, body.as_bytes());
-        let answer = self.ask(self.address, path, &request(JSON), TIMEOUT).await?;
+        let request = self.request(method, path, &[JSON], body.as_bytes())?;
+        let answer = self.ask(self.address, path, request, TIMEOUT).await?;
         let Ok(Redirection { operate_port }) = serde_json::from_str(&answer.body) else {
             return Ok(answer);
         };
         let address = reachable(self.address, operate_port.address).map_err(AskError::Odd)?;
         // Behind a forwarded port, that address may belong to another node.
-        let headers = format!("{JSON}{NODE_HEADER}: {}\r\n", segment(&operate_port.node));
-        self.ask(&address, path, &request(&headers), TIMEOUT).await
+        let headers = [JSON, (NODE_HEADER, &segment(&operate_port.node))];
+        let request = self.request(method, path, &headers, body.as_bytes())?;
+        self.ask(&address, path, request, TIMEOUT).await
     }
 
     /// Sends a request whose body and response are any bytes. The caller must detect a response that
@@ -118,30 +127,37 @@ impl NodeClient<'_> {
         path: &str,
         body: &[u8],
     ) -> Result<NodeAnswer<Bytes>, AskError> {
-        let request = self.request(method, path, "", body);
-        let answer = self.send(self.address, path, &request, BINARY_TIMEOUT, BINARY_BYTES_MAX);
-        let answer = Bytes::from(answer.await?);
-        let (status, body) = split(&answer).context(not_http(&answer)).map_err(AskError::Odd)?;
-        Ok(NodeAnswer { status, body: answer.slice_ref(body) })
+        let request = self.request(method, path, &[], body)?;
+        let answer = self.send(self.address, path, request, BINARY_TIMEOUT, BINARY_BYTES_MAX);
+        answer.await?.map_err(|instead| AskError::Odd(anyhow!(instead)))
     }
 
-    fn request(self, method: &str, path: &str, headers: &str, body: &[u8]) -> Vec<u8> {
-        let (host, login, length) = (self.address, self.access.header(), body.len());
-        let head = format!(
-            "{method} {path} HTTP/1.0\r\nHost: {host}\r\n{login}{headers}Content-Length: {length}\r\n\r\n"
-        );
-        [head.as_bytes(), body].concat()
+    fn request(
+        self,
+        method: &str,
+        path: &str,
+        headers: &[(&str, &str)],
+        body: &[u8],
+    ) -> Result<Request<Body>, AskError> {
+        let login = self.access.header();
+        let common = [("host", self.address)].into_iter().chain(login.trim_end().split_once(": "));
+        let mut request = Request::builder().method(method).uri(path).version(Version::HTTP_10);
+        for (name, value) in common.chain(headers.iter().copied()) {
+            request = request.header(name, value);
+        }
+        let request = request.header("content-length", body.len()).body(body.to_vec().into());
+        request.context("cannot make the request").map_err(AskError::Odd)
     }
 
     async fn ask(
         self,
         address: &str,
         path: &str,
-        request: &[u8],
+        request: Request<Body>,
         limit: Duration,
     ) -> Result<NodeAnswer, AskError> {
         let answer = self.send(address, path, request, limit, ANSWER_BYTES_MAX).await?;
-        parse(&answer).with_context(|| format!("{address}{path}")).map_err(AskError::Odd)
+        text(answer).with_context(|| format!("{address}{path}")).map_err(AskError::Odd)
     }
 
     /// Sends a request to `address`, which is one of this node's.
@@ -149,10 +165,10 @@ impl NodeClient<'_> {
         self,
         address: &str,
         path: &str,
-        request: &[u8],
+        request: Request<Body>,
         limit: Duration,
         bytes_max: u64,
-    ) -> Result<Vec<u8>, AskError> {
+    ) -> Result<Received, AskError> {
         let deadline = Instant::now() + limit;
         let connect = async {
             let tcp = TcpStream::connect(address).await;
@@ -163,12 +179,12 @@ impl NodeClient<'_> {
         let connection = connection
             .map_err(|_| AskError::Nobody(anyhow!("{address}: no connection in {limit:.0?}")))??;
         let place = || format!("{address}{path}");
-        let in_doubt = match !request.starts_with(b"GET") {
+        let in_doubt = match request.method() != "GET" {
             true => "; the operation may still take effect",
             false => "",
         };
         match timeout_at(deadline, exchange(connection, request, bytes_max)).await {
-            Ok(Ok(answer)) => match refusal(&answer) {
+            Ok(Ok(answer)) => match answer.as_ref().ok().and_then(refusal) {
                 Some(why) => Err(AskError::Refused(anyhow!("{address}: {why}"))),
                 None => Ok(answer),
             },
@@ -200,8 +216,8 @@ fn reachable(asked: &str, operate: SocketAddr) -> anyhow::Result<String> {
 }
 
 /// Why a response does not let this client in, with the options that would.
-fn refusal(answer: &[u8]) -> Option<String> {
-    let (status, body) = split(answer).filter(|(status, _)| [400, 401].contains(status))?;
+fn refusal(NodeAnswer { status, body }: &NodeAnswer<Bytes>) -> Option<String> {
+    let body = [400, 401].contains(status).then_some(body)?;
     let ErrorBody { error } = serde_json::from_slice(body).ok()?;
     let options = match (status, &error.code[..]) {
         (401, _) => "--user and --password-file",
@@ -221,48 +237,55 @@ pub fn unreachable(address: &str, error: &std::io::Error) -> anyhow::Error {
     anyhow!("cannot connect to {address}: {error}{hint}")
 }
 
-/// Sends the request and returns the whole response, which is never empty.
+/// Sends the request, and returns as much of the response as arrives. It stops reading once that is over `bytes_max`.
+///
+/// A node may answer before it has read the request, and then hang up. hyper would take either for a failure, and
+/// does not show an answer that is not HTTP. So it gets a pipe in place of the connection.
 async fn exchange(
-    mut connection: Stream,
-    request: &[u8],
+    connection: impl AsyncRead + AsyncWrite + Send + 'static,
+    request: Request<Body>,
     bytes_max: u64,
-) -> anyhow::Result<Vec<u8>> {
-    let sent = connection.write_all(request).await.and(connection.flush().await);
-    let mut answer = Vec::new();
-    let received = connection.take(bytes_max + 1).read_to_end(&mut answer).await;
-    // A server that responds before reading the whole request may then close the connection.
-    if answer.is_empty() {
+) -> anyhow::Result<Received> {
+    let (pipe, end) = io::duplex(PIPE_BYTES_MAX);
+    let ((from_hyper, mut to_hyper), (from_node, mut to_node)) =
+        (io::split(end), io::split(connection));
+    let (mut from_hyper, mut from_node) = (BufReader::new(from_hyper), BufReader::new(from_node));
+    let (mut sender, hyper) =
+        http1::Builder::new().title_case_headers(true).handshake(TokioIo::new(pipe)).await?;
+    let (response, mut tasks) = (sender.send_request(request), JoinSet::new());
+    tasks.spawn(async move { drop(hyper.await) });
+    from_hyper.fill_buf().await?;
+    tasks.spawn(async move { drop(io::copy(&mut from_hyper, &mut to_node).await) });
+    let instead = match from_node.fill_buf().await {
+        Ok(beginning @ [_, ..]) => not_http(beginning),
         // A TLS port that hangs up sends no closing record.
-        let is_hung_up = received.as_ref().is_err_and(|it| it.kind() == ErrorKind::UnexpectedEof);
-        if !is_hung_up {
-            sent.and(received)?;
-        }
-        return Err(anyhow!(
+        Err(error) if error.kind() != ErrorKind::UnexpectedEof => return Err(error.into()),
+        Ok([]) | Err(_) => bail!(
             "the connection was closed without an answer; is this the port for Redis clients, \
              listen.resp? Use listen.http"
-        ));
+        ),
+    };
+    tasks.spawn(async move {
+        let _ = io::copy(&mut from_node, &mut to_hyper).await;
+        let _ = to_hyper.shutdown().await;
+    });
+    let Ok(response) = response.await else { return Ok(Err(instead)) };
+    let (status, mut body) = (response.status().as_u16(), Vec::new());
+    let mut parts = Body::new(response.into_body()).into_data_stream();
+    while body.len() as u64 <= bytes_max
+        && let Some(Ok(part)) = parts.next().await
+    {
+        body.extend_from_slice(&part);
     }
-    Ok(answer)
+    Ok(Ok(NodeAnswer { status, body: body.into() }))
 }
 
-fn parse(answer: &[u8]) -> anyhow::Result<NodeAnswer> {
-    if answer.len() as u64 > ANSWER_BYTES_MAX {
-        return Err(anyhow!("the answer is larger than {ANSWER_BYTES_MAX} bytes"));
+fn text(received: Received) -> anyhow::Result<NodeAnswer> {
+    let NodeAnswer { status, body } = received.map_err(anyhow::Error::msg)?;
+    if body.len() as u64 > ANSWER_BYTES_MAX {
+        bail!("the answer is larger than {ANSWER_BYTES_MAX} bytes");
     }
-    let unlike_http = || not_http(answer);
-    let (status, body) = split(answer).with_context(unlike_http)?;
-    let body = std::str::from_utf8(body).ok().with_context(unlike_http)?;
-    Ok(NodeAnswer { status, body: body.to_owned() })
-}
-
-/// The status code and the body of a response; `None` if it is not HTTP.
-fn split(answer: &[u8]) -> Option<(u16, &[u8])> {
-    let end = answer.windows(4).position(|bytes| bytes == b"\r\n\r\n")?;
-    let head = std::str::from_utf8(&answer[..end]).ok()?;
-    let mut words = head.split([' ', '\r']);
-    let is_http = words.next().is_some_and(|word| word.starts_with("HTTP/1."));
-    let status = words.next().and_then(|word| word.parse().ok()).filter(|_| is_http);
-    Some((status?, &answer[end + 4..]))
+    Ok(NodeAnswer { status, body: String::from_utf8(body.into()).ok().context(not_http(b""))? })
 }
 
 /// Guesses from a non-HTTP response which port was reached.
