@@ -11,6 +11,7 @@ import ssl
 import subprocess
 import threading
 import time
+from typing import Any
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 WRITERS = 4
@@ -57,7 +58,8 @@ class Node:
 
     def __init__(self, folder, name, ports):
         self.name, (self.peers, self.resp, self.http) = name, ports
-        self.folder, self.process = folder / name, None
+        self.folder = folder / name
+        self.process: Any = None
         # The file of the authority, if the node speaks TLS.
         self.trusts = None
         self.folder.mkdir()
@@ -129,6 +131,17 @@ def cluster_of(count, folder):
             if node.process:
                 node.process.kill()
                 node.process.wait()
+
+
+@contextlib.contextmanager
+def running(commands):
+    processes = [subprocess.Popen(it, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) for it in commands]
+    try:
+        yield processes
+    finally:
+        for process in processes:
+            process.kill()
+            process.wait()
 
 
 class Client:

@@ -1,23 +1,18 @@
-#!/usr/bin/env python3
 """What changes cost: three nodes against a `quorum` namespace, against redis-server, and against three etcd.
 
-Usage: .ci/change-figures BINARY
+All CPU is that of the servers together, for one command. Rounds alternate, and the median is shown."""
 
-All CPU is that of the servers together, for one command. Rounds alternate, and the median is shown.
-"""
 import base64
-import contextlib
 import http.client
 import json
 import signal
-import statistics
-import subprocess
-import sys
 import time
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
+from functools import partial
 
 from cluster import Client
-from servers import etcd, measured, nodes_of, peer_ring, redis
+from measure import alternate, benchmark, measured
+from servers import Servers, all_of, consistency, etcd, nodes_of, peer_ring, redis, servers_of
 
 ROUNDS = 3
 HTTP_CLIENTS, HTTP_SECONDS = 16, 4
@@ -27,25 +22,18 @@ LOADS = {
 }
 
 
-def redis_figures(binary):
-    with contextlib.ExitStack() as stack:
-        quorum = peer_ring(binary, 3, namespaces={"default": {"consistency": "quorum"}})
-        servers = {"agreed": peer_ring(binary, 3), "quorum": quorum, "redis": redis()}
-        servers = {name: stack.enter_context(it) for name, it in servers.items()}
+def redis_figures(binary: str) -> None:
+    starts = {"agreed": peer_ring(binary, 3), "quorum": peer_ring(binary, 3, **consistency("quorum")), "redis": redis()}
+    with all_of(starts) as servers:
         for load, (count, words) in LOADS.items():
-            results = {name: [] for name in servers}
-            for name in list(results) * ROUNDS:
-                processes, (port, *_) = servers[name]
-                command = ["redis-benchmark", "-q", "-p", str(port), "-n", str(count), *words.split()]
-                results[name].append(measured(processes, lambda: subprocess.run(command, check=True, capture_output=True) and count))
-            for name, rounds in results.items():
-                rate, cpu = map(statistics.median, zip(*rounds))
+            ways = {name: partial(benchmark, it, count, words) for name, it in servers.items()}
+            for name, (rate, cpu) in alternate(ROUNDS, ways).items():
                 print(f"{load:20} {name:8} {rate:8.0f} /s {cpu:7.1f} us", flush=True)
 
 
-def swaps(port, is_etcd, client):
+def swaps(ports: list[int], is_etcd: bool, client: int) -> int:
     """Compare-and-set on a key of its own, again and again. How often."""
-    connection, end, count = http.client.HTTPConnection("127.0.0.1", port), time.monotonic() + HTTP_SECONDS, 0
+    connection, end, count = http.client.HTTPConnection("127.0.0.1", ports[client % 3]), time.monotonic() + HTTP_SECONDS, 0
     key, headers = base64.b64encode(f"key{client}".encode()).decode(), {"If-None-Match": "*"}
     while time.monotonic() < end:
         if is_etcd:
@@ -62,27 +50,27 @@ def swaps(port, is_etcd, client):
     return count
 
 
-def http_figure(name, processes, ports, is_etcd):
+def http_figure(name: str, servers: Servers, is_etcd: bool) -> None:
     with ProcessPoolExecutor(HTTP_CLIENTS) as pool:
-        start = lambda client: pool.submit(swaps, ports[client % 3], is_etcd, client)
-        rate, cpu = measured(processes, lambda: sum(it.result() for it in list(map(start, range(HTTP_CLIENTS)))))
+        run = partial(swaps, servers.ports, is_etcd)
+        rate, cpu = measured(servers, lambda: sum(pool.map(run, range(HTTP_CLIENTS))))
     print(f"{name:29} {rate:8.0f} /s {cpu:7.1f} us", flush=True)
 
 
-def etcd_figures(binary):
+def etcd_figures(binary: str) -> None:
     for sync in (False, True):
         how = "with fsync" if sync else "without fsync"
         with nodes_of(binary, 3, data={"durability": "always"} if sync else {}) as nodes:
-            http_figure(f"If-Match, {how}", [it.process for it in nodes], [it.http for it in nodes], False)
+            http_figure(f"If-Match, {how}", servers_of(nodes, "http"), False)
         with etcd([] if sync else ["--unsafe-no-fsync"]) as members:
-            http_figure(f"etcd txn, {how}", *members, True)
+            http_figure(f"etcd txn, {how}", members, True)
 
 
-def hang_figure(binary):
+def hang_figure(binary: str) -> None:
     with nodes_of(binary, 3) as nodes:
 
-        def slowest(at):
-            client, end, worst, failed, number = Client(nodes, at), time.monotonic() + 6, 0, 0, 0
+        def slowest(at: int) -> tuple[float, int]:
+            client, end, worst, failed, number = Client(nodes, at), time.monotonic() + 6, 0.0, 0, 0
             while time.monotonic() < end:
                 number += 1
                 for words in ("SET", f"k{number % 50}", "1"), ("INCR", f"n{number % 50}"), ("GET", f"n{number % 50}"):
@@ -96,13 +84,11 @@ def hang_figure(binary):
             for signal_ in signal.SIGSTOP, signal.SIGCONT:
                 time.sleep(2)
                 nodes[0].process.send_signal(signal_)
-            worst, failed = zip(*results)
+            worst, failed = zip(*results, strict=True)
         print(f"one node stopped for 2 s: {sum(failed)} failed, the slowest took {max(worst) * 1000:.0f} ms")
 
 
-if __name__ == "__main__":
-    if len(sys.argv) != 2:
-        sys.exit(__doc__)
-    hang_figure(sys.argv[1])
-    redis_figures(sys.argv[1])
-    etcd_figures(sys.argv[1])
+def main(binary: str) -> None:
+    hang_figure(binary)
+    redis_figures(binary)
+    etcd_figures(binary)

@@ -1,27 +1,20 @@
-#!/usr/bin/env python3
 """Compares the instructions that two binaries take for a command. Unlike CPU time, they hardly differ between runs.
 
-Usage: .ci/instructions OLD NEW
+It needs valgrind and redis-benchmark. The kernel's instructions are not counted."""
 
-It needs valgrind and redis-benchmark. The kernel's instructions are not counted.
-"""
 import pathlib
 import re
-import subprocess
-import sys
 import tempfile
+from collections.abc import Iterator
 
-from servers import nodes_of
+from measure import benchmark, output
+from servers import peer_ring
 
 # The number of nodes, the depth of the pipeline, and the number of commands.
 LOADS = [(1, 1, 10_000), (1, 16, 80_000), (3, 1, 3_000)]
 
 
-def quietly(*command):
-    subprocess.run(list(map(str, command)), check=True, capture_output=True)
-
-
-def instructions(binary, count, pipeline, commands):
+def instructions(binary: pathlib.Path, count: int, pipeline: int, commands: int) -> Iterator[tuple[str, float]]:
     """For one SET and for one GET, at all nodes together."""
     with tempfile.TemporaryDirectory() as name:
         folder = pathlib.Path(name)
@@ -30,28 +23,25 @@ def instructions(binary, count, pipeline, commands):
         wrapper.chmod(0o755)
         # Work that follows the clock would count for more in the slower run.
         calm = {"probe_interval_ms": "10s", "suspect_after_ms": "50s", "down_after_ms": "60s"}
-        with nodes_of(wrapper, count, membership=calm, transfers={"exchange_every_ms": 0}) as nodes:
-            load = lambda kind, count: quietly(*f"redis-benchmark -c 1 -r 1000 -P {pipeline} -n {count} -t {kind} -p".split(), nodes[0].resp)
-            load("set", 3_000)
+        with peer_ring(str(wrapper), count, membership=calm, transfers={"exchange_every_ms": 0}) as servers:
+            line = f"-c 1 -r 1000 -P {pipeline} -t"
+            benchmark(servers, 3_000, f"{line} set")
             for kind in "set", "get":
-                for node in nodes:
-                    quietly("callgrind_control", "--zero", node.process.pid)
-                load(kind, commands)
-                for node in nodes:
-                    quietly("callgrind_control", "--dump", node.process.pid)
+                for process in servers.processes:
+                    output("callgrind_control", "--zero", process.pid)
+                benchmark(servers, commands, f"{line} {kind}")
+                for process in servers.processes:
+                    output("callgrind_control", "--dump", process.pid)
                 total = 0
                 for file in folder.glob("out.*.*"):
-                    total += int(re.search(r"^summary: (\d+)", file.read_text(), re.M)[1])
+                    total += int(re.findall(r"^summary: (\d+)", file.read_text(), re.MULTILINE)[0])
                     file.unlink()
                 yield kind, total / commands
 
 
-def main(*binaries):
+def main(old: str, new: str) -> None:
     for load in LOADS:
-        old, new = (dict(instructions(pathlib.Path(binary).resolve(), *load)) for binary in binaries)
-        for kind in old:
-            print(f"nodes {load[0]}, pipeline {load[1]:2}, {kind}: {old[kind]:6.0f} and {new[kind]:6.0f}, {new[kind] / old[kind] - 1:+.2%}", flush=True)
-
-
-if __name__ == "__main__":
-    main(*sys.argv[1:3] if len(sys.argv) == 3 else sys.exit(__doc__))
+        before, after = (dict(instructions(pathlib.Path(binary).resolve(), *load)) for binary in (old, new))
+        for kind, was in before.items():
+            figures = f"{was:6.0f} and {after[kind]:6.0f}, {after[kind] / was - 1:+.2%}"
+            print(f"nodes {load[0]}, pipeline {load[1]:2}, {kind}: {figures}", flush=True)

@@ -7,12 +7,18 @@ STYLE = (
 )
 
 
-def svg(rows):
+def text(x: float, y: int, words: str, anchor: str = "start") -> str:
+    return f'<text x="{x:.0f}" y="{y}" text-anchor="{anchor}">{words}</text>'
+
+
+def bar(x: int, y: int, width: float, kind: str) -> str:
+    return f'<rect x="{x}" y="{y}" width="{width:.0f}" height="{BAR}" class="{kind}"/>'
+
+
+def svg(rows: list[tuple[str, float, float]]) -> str:
     """Each row has a name, our microseconds and those of redis-server. Its bars are scaled to the latter."""
     unit = (WIDTH - LEFT - RIGHT) / max(1, *(ours / theirs for _, ours, theirs in rows))
     height = TOP + ROW * len(rows)
-    text = lambda x, y, words, anchor="start": f'<text x="{x:.0f}" y="{y}" text-anchor="{anchor}">{words}</text>'
-    bar = lambda x, y, width, kind: f'<rect x="{x}" y="{y}" width="{width:.0f}" height="{BAR}" class="{kind}"/>'
     parts = [
         f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {height}" role="img"><style>{STYLE}</style>',
         f'<rect width="{WIDTH}" height="{height}" class="page"/>',

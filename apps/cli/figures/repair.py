@@ -1,46 +1,36 @@
-#!/usr/bin/env python3
 """Measures the exchange, backups and the collection of tombstones, on three processes with a million keys.
 
-It needs Linux and redis-cli, and takes about ten minutes.
+It needs redis-cli, and takes about ten minutes."""
 
-Usage: .ci/repair-figures BINARY
-"""
 import pathlib
-import subprocess
 import sys
 import tempfile
 import time
-import urllib.request
+from collections.abc import Callable
 
-from cluster import cluster_of, say
-from servers import cpu_s, resident_bytes
+from cluster import Node, cluster_of, say
+from measure import cpu_s, output, resident_bytes
+from servers import http
 
 KEYS = 1_000_000
 VALUE = "v" * 100
 SETTINGS = {"ring": {"evict_after_ms": 5000}, "fronts": {"resp": {"allow_flush": True}}}
 
 
-def http(node, path, method="GET", data=None):
-    request = urllib.request.Request(f"http://127.0.0.1:{node.http}{path}", data, method=method)
-    return urllib.request.urlopen(request, timeout=30).read().decode()
-
-
-def total(nodes, metric):
+def total(nodes: list[Node], metric: str) -> int:
     lines = (line.split() for node in nodes for line in http(node, "/metrics").splitlines())
     return sum(int(line[1]) for line in lines if line[0] == f"peer_ring_{metric}")
 
 
-def memory_mib(node):
+def memory_mib(node: Node) -> int:
     return resident_bytes(node.process) >> 20
 
 
-def for_all_keys(node, command):
-    commands = "".join(command.format(key) + "\r\n" for key in range(KEYS)).encode()
-    pipe = ["redis-cli", "-p", str(node.resp), "--pipe"]
-    subprocess.run(pipe, input=commands, stdout=subprocess.DEVNULL, check=True)
+def for_all_keys(node: Node, command: str) -> None:
+    output("redis-cli", "-p", node.resp, "--pipe", given="".join(command.format(key) + "\r\n" for key in range(KEYS)))
 
 
-def seconds_until(is_reached):
+def seconds_until(is_reached: Callable[[], bool]) -> int:
     start = time.monotonic()
     while not is_reached():
         if time.monotonic() > start + 300:
@@ -49,7 +39,7 @@ def seconds_until(is_reached):
     return round(time.monotonic() - start)
 
 
-def exchange(nodes):
+def exchange(nodes: list[Node]) -> None:
     time.sleep(15)
     before = cpu_s([nodes[0].process])
     time.sleep(20)
@@ -61,22 +51,21 @@ def exchange(nodes):
     say(f"ten missing copies: {total(nodes, 'exchange_records_total') - before} records fetched in {took} s")
 
 
-def backup(binary, node):
+def backup(binary: str, node: Node) -> None:
     for command in "backup", "restore":
         start = time.monotonic()
-        arguments = [binary, command, node.folder / "backup", "--address", f"127.0.0.1:{node.http}"]
-        subprocess.run(arguments, capture_output=True, check=True)
+        output(binary, command, node.folder / "backup", "--address", f"127.0.0.1:{node.http}")
         say(f"{command}: {time.monotonic() - start:.0f} s")
 
 
-def collected(what, nodes):
+def collected(what: str, nodes: list[Node]) -> None:
     full = memory_mib(nodes[0])
     took = seconds_until(lambda: total(nodes, "records") + total(nodes, "tombstones") == 0)
     time.sleep(5)
     say(f"{what}: {full} MiB, collected after {took} s, then {memory_mib(nodes[0])} MiB")
 
 
-def main(binary):
+def main(binary: str) -> None:
     with tempfile.TemporaryDirectory() as folder, cluster_of(3, pathlib.Path(folder)) as (nodes, members):
         for node in nodes:
             node.start(binary, None, members, **SETTINGS)
@@ -88,7 +77,7 @@ def main(binary):
         backup(binary, first)
         nodes[2].process.kill()
         seconds_until(lambda: total(left, "ring_members") == 2 * len(left))
-        subprocess.run(["redis-cli", "-e", "-p", str(first.resp), "FLUSHALL"], capture_output=True, check=True)
+        output("redis-cli", "-e", "-p", first.resp, "FLUSHALL")
         collected("FLUSHALL", left)
         for turn in range(3):
             for_all_keys(first, f"SET {turn}:{{}} {VALUE}")
@@ -100,7 +89,3 @@ def main(binary):
         nodes[2].start(binary, None, members)
         nodes[2].until("/v1/replicated")
         say(f"records after the return of the third node: {total(nodes, 'records')}")
-
-
-if __name__ == "__main__":
-    main(*sys.argv[1:2] or sys.exit(__doc__))

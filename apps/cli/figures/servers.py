@@ -1,65 +1,72 @@
 """Servers to measure: ours, redis-server and etcd, each started for the length of a `with`."""
-import collections
+
 import contextlib
 import pathlib
 import socket
 import subprocess
 import tempfile
 import time
+import urllib.request
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, NamedTuple, TypeVar
 
-from cluster import START_TIMEOUT_S, cluster_of, free_ports
+from cluster import START_TIMEOUT_S, Node, cluster_of, free_ports, running
 
-# `ports` are those that take clients.
-Servers = collections.namedtuple("Servers", "processes ports")
-
-
-def cpu_s(processes):
-    """Their CPU time so far. Linux numbers a process's clock so; /proc has only hundredths of a second."""
-    return sum(time.clock_gettime(~process.pid << 3 | 2) for process in processes)
-
-
-def measured(processes, work):
-    """Commands a second, and microseconds of CPU for each. `work` returns how many it has run."""
-    cpu, start = cpu_s(processes), time.monotonic()
-    count = work()
-    return count / (time.monotonic() - start), (cpu_s(processes) - cpu) * 1e6 / count
+Name = TypeVar("Name")
+Process = subprocess.Popen[bytes]
+Settings = dict[str, Any]
 
 
-def resident_bytes(process, kind="VmRSS"):
-    status = pathlib.Path(f"/proc/{process.pid}/status").read_text()
-    return int(status.split(f"{kind}:")[1].split()[0]) * 1024
+class Servers(NamedTuple):
+    processes: list[Process]
+    # Those that take clients.
+    ports: list[int]
+
+
+Starts = Mapping[Name, contextlib.AbstractContextManager[Servers]]
 
 
 @contextlib.contextmanager
-def nodes_of(binary, count, threads=1, data=None, **more):
-    """A cluster that is ready. It has a disk only if `data` has settings for one."""
+def all_of(starts: Starts[Name]) -> Iterator[dict[Name, Servers]]:
+    with contextlib.ExitStack() as stack:
+        yield {name: stack.enter_context(start) for name, start in starts.items()}
+
+
+def consistency(name: str) -> Settings:
+    return {"namespaces": {"default": {"consistency": name}}}
+
+
+@contextlib.contextmanager
+def nodes_of(
+    binary: str, count: int, threads: int | None = 1, data: Settings | None = None, ready: str = "/v1/replicated", **more: Any
+) -> Iterator[list[Node]]:
+    """A cluster that is ready. It has a disk only if `data` has settings for one. Without `threads`, the nodes choose."""
     with tempfile.TemporaryDirectory() as folder, cluster_of(count, pathlib.Path(folder)) as (nodes, members):
         for node in nodes:
             disk = {} if data is None else {"directory": str(node.folder / "data"), **data}
-            node.start(binary, None, members, data=disk, node={"name": node.name, "threads": threads}, **more)
+            own = {"name": node.name} | ({"threads": threads} if threads else {})
+            node.start(binary, None, members, data=disk, node=own, **more)
         for node in nodes:
-            node.until("/v1/replicated")
+            node.until(ready)
         yield nodes
 
 
+def servers_of(nodes: Sequence[Node], front: str = "resp") -> Servers:
+    return Servers([node.process for node in nodes], [getattr(node, front) for node in nodes])
+
+
 @contextlib.contextmanager
-def peer_ring(binary, count, **settings):
+def peer_ring(binary: str, count: int, **settings: Any) -> Iterator[Servers]:
     with nodes_of(binary, count, **settings) as nodes:
-        yield Servers([node.process for node in nodes], [node.resp for node in nodes])
+        yield servers_of(nodes)
 
 
-@contextlib.contextmanager
-def running(commands):
-    processes = [subprocess.Popen(it, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) for it in commands]
-    try:
-        yield processes
-    finally:
-        for process in processes:
-            process.kill()
-            process.wait()
+def http(node: Node, path: str, method: str = "GET", data: bytes | None = None) -> str:
+    request = urllib.request.Request(f"http://127.0.0.1:{node.http}{path}", data, method=method)
+    return str(urllib.request.urlopen(request, timeout=30).read().decode())
 
 
-def until(port, question, answer):
+def until(port: int, question: bytes, answer: bytes) -> None:
     """Waits until the server at `port` has `answer` in its reply to `question`."""
     end = time.monotonic() + START_TIMEOUT_S
     while time.monotonic() < end:
@@ -68,19 +75,18 @@ def until(port, question, answer):
             if answer in connection.recv(1 << 16):
                 return
         time.sleep(0.1)
-    raise SystemExit(f"no {answer} from port {port} in {START_TIMEOUT_S} s")
+    raise SystemExit(f"no {answer!r} from port {port} in {START_TIMEOUT_S} s")
 
 
 @contextlib.contextmanager
-def redis(replicas=0, options=()):
+def redis(replicas: int = 0, options: Sequence[str] = ()) -> Iterator[Servers]:
     """One redis-server that takes clients, and its replicas."""
     first, *others = ports = free_ports(1 + replicas)
     with tempfile.TemporaryDirectory() as folder:
-        line = lambda port: [
-            *f"redis-server --port {port} --bind 127.0.0.1 --dir {folder} --dbfilename {port}.rdb".split(),
-            *["--save", "", "--repl-diskless-sync-delay", "0", "--client-output-buffer-limit", "replica 0 0 0"],
-        ]
-        lines = [[*line(first), *options]] + [[*line(port), "--replicaof", "127.0.0.1", str(first)] for port in others]
+        line = ["redis-server", "--bind", "127.0.0.1", "--dir", folder, "--save", "", "--repl-diskless-sync-delay", "0"]
+        line += ["--client-output-buffer-limit", "replica 0 0 0"]
+        roles = {first: options} | dict.fromkeys(others, ("--replicaof", "127.0.0.1", str(first)))
+        lines = [[*line, "--port", str(port), "--dbfilename", f"{port}.rdb", *role] for port, role in roles.items()]
         with running(lines) as processes:
             until(first, b"PING\r\n", b"PONG")
             for port in others:
@@ -89,7 +95,7 @@ def redis(replicas=0, options=()):
 
 
 @contextlib.contextmanager
-def etcd(options=(), count=3):
+def etcd(options: Sequence[str] = (), count: int = 3) -> Iterator[Servers]:
     ports = free_ports(2 * count)
     urls = [f"http://127.0.0.1:{port}" for port in ports]
     members = ",".join(f"e{at}={urls[count + at]}" for at in range(count))

@@ -1,25 +1,24 @@
-#!/usr/bin/env python3
 """Measures peer-ring beside redis-server and etcd, and prints the tables of docs/benchmarks.md. It needs Linux,
 redis-server and redis-benchmark; the part `durable` also needs etcd. All parts take about nine minutes."""
+
 import argparse
 import contextlib
 import os
 import pathlib
 import resource
 import shutil
-import signal
 import statistics
 import sys
 import time
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
+from collections.abc import Iterator
+from functools import partial
 
 import loads
 import plot
 from cluster import Client
-from servers import cpu_s, etcd, nodes_of, peer_ring, redis, resident_bytes
+from measure import Figures, alternate, cpu_s, resident_bytes
+from servers import Name, Servers, Starts, all_of, consistency, etcd, nodes_of, peer_ring, redis
 
-QUORUM = {"namespaces": {"default": {"consistency": "quorum"}}}
 # The command, the pipeline, the size of a value, and how many commands make a round.
 LOADS = {
     "SET": ("set", 1, 100, 20_000),
@@ -30,59 +29,56 @@ LOADS = {
 }
 # With --check: the most CPU that the binary may take, in multiples of redis-server's, by the number of nodes.
 # Each is about 2.5 times what it takes.
-RATIOS_MAX = {
+RATIOS_MAX: dict[int, dict[str, float]] = {
     1: {"SET": 4.5, "GET": 3.5, "SET, pipeline 16": 8.5, "GET, pipeline 16": 5.5},
     3: {"SET": 7.5, "SET, pipeline 16": 11, "SET of 10 KB": 6.5},
 }
 
 
-def table(title, *columns):
+def table(title: str, *columns: str) -> None:
     print(f"\n{title}\n")
     row(*columns)
     print("|---|" + "--:|" * (len(columns) - 1))
 
 
-def row(*cells):
+def row(*cells: object) -> None:
     print("| " + " | ".join(map(str, cells)) + " |", flush=True)
 
 
-def figure(number):
+def figure(number: float) -> str:
     """Three digits: no more of them are the same in the next run."""
     return f"{float(f'{number:.3g}'):,.{0 if number >= 100 else 1}f}"
 
 
-def alternate(rounds, *ways):
-    """The medians of what each way returns. They take turns, so that all meet the same noise."""
-    results = [[way() for way in ways] for _ in range(rounds)]
-    return [list(map(statistics.median, zip(*of_way))) for of_way in zip(*results)]
-
-
 @contextlib.contextmanager
-def filled(*starts, count=2 * loads.KEYS):
+def filled(starts: Starts[Name], count: int = 2 * loads.KEYS) -> Iterator[dict[Name, Servers]]:
     """Servers that have most keys, so that reads find them and writes replace them."""
-    with contextlib.ExitStack() as stack:
-        all = [stack.enter_context(start) for start in starts]
-        for servers in all:
+    with all_of(starts) as all:
+        for servers in all.values():
             loads.commands(servers, "set", count, pipeline=16)
         yield all
 
 
-def compare(all, load, rounds, share=1):
+def compare(all: dict[Name, Servers], load: str, rounds: int, share: int = 1) -> list[Figures]:
     command, pipeline, size, count = LOADS[load]
-    way = lambda it: lambda: loads.commands(it, command, count // share, pipeline, size)
-    return alternate(rounds, *map(way, all))
+    ways = {name: partial(loads.commands, it, command, count // share, pipeline, size) for name, it in all.items()}
+    return list(alternate(rounds, ways).values())
 
 
-def name_of(count):
+def name_of(count: int) -> str:
     return "one node" if count == 1 else f"{count} nodes"
 
 
-def cpu(options):
+def one_three_and_redis(binary: str) -> Starts[str]:
+    return {name_of(count): peer_ring(binary, count) for count in (1, 3)} | {"one redis-server": redis()}
+
+
+def cpu(options: argparse.Namespace) -> None:
     table("CPU time a command", "load", "µs", "a second", "redis-server: µs", "a second", "CPU ×", "`quorum`: µs", "agreed ×")
     bars = []
     for count in 1, 3:
-        starts = peer_ring(options.binary, count), redis(count - 1), peer_ring(options.binary, count, **QUORUM)
-        with filled(*starts) as all:
+        start = partial(peer_ring, options.binary, count)
+        with filled({"agreed": start(), "redis": redis(count - 1), "quorum": start(**consistency("quorum"))}) as all:
             for load in LOADS:
                 (rate, ours), (their_rate, theirs), (_, quorum) = compare(all, load, options.rounds)
                 bars.append((f"{name_of(count)}: {load}", ours, theirs))
@@ -92,22 +88,22 @@ def cpu(options):
         options.plot.write_text(plot.svg(bars))
 
 
-def durable(options):
+def durable(options: argparse.Namespace) -> None:
     table("SET with fsync", "SET at", "clients", "a second", "µs", "etcd: a second", "µs", "×", "one redis-server: a second", "×")
-    theirs = redis(options="--appendonly yes --appendfsync always".split())
-    ours = [peer_ring(options.binary, count, data={"durability": "always"}) for count in (1, 3)]
-    with filled(theirs, *ours, count=16_000) as (single, *clusters):
-        for cluster in clusters:
-            with etcd(count=len(cluster.ports)) as members:
+    theirs = redis(options=["--appendonly", "yes", "--appendfsync", "always"])
+    ours = {name_of(count): peer_ring(options.binary, count, data={"durability": "always"}) for count in (1, 3)}
+    with filled({"redis": theirs} | ours, count=16_000) as all:
+        for name in ours:
+            with etcd(count=len(all[name].ports)) as members:
                 for clients, count in (1, 1_000), (64, 20_000):
-                    ways = [lambda it=it: loads.commands(it, "set", count, clients=clients) for it in (cluster, single)]
-                    puts = lambda: loads.etcd_puts(members, count // 4, clients)
-                    (rate, each), (of_redis, _), (of_etcd, etcd_each) = alternate(options.rounds, *ways, puts)
-                    others = figure(of_etcd), figure(etcd_each), f"{rate / of_etcd:.1f}", figure(of_redis), f"{rate / of_redis:.2f}"
-                    row(name_of(len(cluster.ports)), clients, figure(rate), figure(each), *others)
+                    ways = {it: partial(loads.commands, all[it], "set", count, clients=clients) for it in (name, "redis")}
+                    ways["etcd"] = partial(loads.etcd_puts, members, count // 4, clients)
+                    (rate, each), (of_redis, _), (of_etcd, etcd_each) = alternate(options.rounds, ways).values()
+                    figures = map(figure, (rate, each, of_etcd, etcd_each))
+                    row(name, clients, *figures, f"{rate / of_etcd:.1f}", figure(of_redis), f"{rate / of_redis:.2f}")
 
 
-def idle(options):
+def idle(options: argparse.Namespace) -> None:
     table("At rest, after 1,000 writes", "each process of", "MB", "of them not the binary's", "% of a core")
     starts = {
         "one node": peer_ring(options.binary, 1),
@@ -115,14 +111,14 @@ def idle(options):
         "3 nodes with directories": peer_ring(options.binary, 3, data={}),
         "one redis-server": redis(),
     }
-    with peer_ring(options.binary, 1) as empty, filled(*starts.values(), count=1_000) as others:
-        names, all = ["one node, without the writes", *starts], [empty, *others]
+    with peer_ring(options.binary, 1) as empty, filled(starts, count=1_000) as others:
+        all = {"one node, without the writes": empty} | others
         time.sleep(10)
-        before = [cpu_s(it.processes) for it in all]
+        since = {name: cpu_s(it.processes) for name, it in all.items()}
         time.sleep(20)
-        for name, (processes, _), since in zip(names, all, before):
+        for name, (processes, _) in all.items():
             sizes = (max(resident_bytes(it, kind) for it in processes) / 1e6 for kind in ("VmRSS", "RssAnon"))
-            row(name, *map(figure, sizes), f"{(cpu_s(processes) - since) / 20 / len(processes) * 100:.2f}")
+            row(name, *map(figure, sizes), f"{(cpu_s(processes) - since[name]) / 20 / len(processes) * 100:.2f}")
     with nodes_of(options.binary, 1) as nodes:
         client, count, before = Client(nodes, 0), 1_000_000, resident_bytes(nodes[0].process)
         for first in range(0, count, 500):
@@ -135,28 +131,29 @@ def idle(options):
     print(f"\nA record takes {each:.0f} bytes besides its key and its value, which have 16 each.")
 
 
-def growth(options):
-    table("SET, by connections", "connections", "one node: a second", "µs", "3 nodes: a second", "µs", "redis-server: a second", "µs")
+def growth(options: argparse.Namespace) -> None:
+    columns = "one node: a second", "µs", "3 nodes: a second", "µs", "redis-server: a second", "µs"
+    table("SET, by connections", "connections", *columns)
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
-    with filled(peer_ring(options.binary, 1), peer_ring(options.binary, 3), redis()) as all:
+    with filled(one_three_and_redis(options.binary)) as all:
         for clients in 1, 6, 48, 384, 3_072:
             count = min(2_000 * clients, 20_000 + 10 * clients)
-            results = alternate(options.rounds, *(lambda it=it: loads.commands(it, "set", count, clients=clients) for it in all))
-            row(f"{clients:,}", *(figure(it) for both in results for it in both))
+            ways = {name: partial(loads.commands, it, "set", count, clients=clients) for name, it in all.items()}
+            row(f"{clients:,}", *(figure(it) for both in alternate(options.rounds, ways).values() for it in both))
     table("SET, by nodes and threads", "nodes × threads", "a second", "µs", "pipeline 16: a second", "µs")
-    sizes = sorted({(1, 1), (1, 2), (1, min(os.cpu_count(), 254)), (3, 1), (3, 2), (5, 1), (9, 1)})
-    with filled(*(peer_ring(options.binary, count, threads=threads) for count, threads in sizes)) as all:
-        for size, alone, piped in zip(sizes, *(compare(all, it, options.rounds) for it in ("SET", "SET, pipeline 16"))):
-            row("{} × {}".format(*size), *map(figure, [*alone, *piped]))
+    sizes = sorted({(1, 1), (1, 2), (1, min(os.cpu_count() or 1, 254)), (3, 1), (3, 2), (5, 1), (9, 1)})
+    with filled({f"{count} × {threads}": peer_ring(options.binary, count, threads=threads) for count, threads in sizes}) as all:
+        results = (compare(all, load, options.rounds) for load in ("SET", "SET, pipeline 16"))
+        for size, alone, piped in zip(all, *results, strict=True):
+            row(size, *map(figure, [*alone, *piped]))
 
 
-def latency(options):
+def latency(options: argparse.Namespace) -> None:
     table("Milliseconds a SET takes", "servers", "load", "a second", "median", "p99", "p99.9")
-    starts = {name_of(count): peer_ring(options.binary, count) for count in (1, 3)} | {"one redis-server": redis()}
-    with filled(*starts.values()) as all:
-        for name, servers in zip(starts, all):
-            run = lambda seconds, rate=None: loads.latencies(options.binary, servers, seconds, rate)
+    with filled(one_three_and_redis(options.binary)) as all:
+        for name, servers in all.items():
+            run = partial(loads.latencies, options.binary, servers)
             # The generator needs more CPU to keep a rate, so the most that it reaches is then lower.
             unpaced = int(run(1)["operations_per_second"])
             most = statistics.median(run(1, unpaced)["operations_per_second"] for _ in range(3))
@@ -167,11 +164,11 @@ def latency(options):
                 row(name, f"{percent} %", figure(rate), *(f"{it / 1_000:.2f}" for it in times))
 
 
-def check(options):
+def check(options: argparse.Namespace) -> Iterator[str]:
     """Returns the loads that take too much CPU."""
     table("Against redis-server", "load", "CPU ×", "at most")
     for count, limits in RATIOS_MAX.items():
-        with filled(peer_ring(options.binary, count), redis(count - 1), count=16_000) as all:
+        with filled({"ours": peer_ring(options.binary, count), "redis": redis(count - 1)}, count=16_000) as all:
             for load, limit in limits.items():
                 (_, ours), (_, theirs) = compare(all, load, 3, share=8)
                 row(f"{name_of(count)}: {load}", f"{ours / theirs:.1f}", limit)
@@ -181,14 +178,15 @@ def check(options):
 
 PARTS = {it.__name__: it for it in (cpu, durable, idle, growth, latency)}
 
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser(description=__doc__)
+
+def main(*arguments: str) -> None:
+    parser = argparse.ArgumentParser(prog="apps/cli/figures/run speed", description=__doc__)
     parser.add_argument("binary", help="an optimised peer-ring")
     parser.add_argument("parts", nargs="*", default=[], metavar="part", help=f"{', '.join(PARTS)}; all by default")
     parser.add_argument("--rounds", type=int, default=5, help="a figure is the median of so many; 5 by default")
     parser.add_argument("--plot", type=pathlib.Path, metavar="FILE", help="draw the part `cpu` into this SVG file")
     parser.add_argument("--check", action="store_true", help="only check that the binary has not become much slower")
-    options = parser.parse_intermixed_args()
+    options = parser.parse_intermixed_args(arguments)
     parts = [] if options.check else options.parts or list(PARTS)
     for unknown in set(parts) - set(PARTS):
         parser.error(f"there is no part {unknown}")
@@ -199,9 +197,6 @@ if __name__ == "__main__":
             parser.error(f"{program} is no program that can be run")
     if options.plot and ("cpu" not in parts or not options.plot.parent.is_dir()):
         parser.error("--plot needs the part cpu, and a folder that exists")
-    # An exit, unlike these signals' defaults, ends the servers and prints no traceback.
-    for number in signal.SIGINT, signal.SIGTERM, signal.SIGHUP:
-        signal.signal(number, lambda number, _: sys.exit(128 + number))
     for part in parts:
         PARTS[part](options)
     if options.check and (slow := list(check(options))):

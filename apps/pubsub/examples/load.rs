@@ -1,4 +1,4 @@
-//! A load for `.ci/pubsub-figures`, on any server with Redis's protocol.
+//! A load for `apps/cli/figures/run pubsub`, on any server with Redis's protocol.
 //!
 //! Usage: `load PUBLISHERS_PORT SUBSCRIBERS_PORT TOPICS SUBSCRIBERS PIPELINE BYTES SECONDS`
 //!
