@@ -14,7 +14,7 @@ from servers import http
 
 KEYS = 1_000_000
 VALUE = "v" * 100
-SETTINGS = {"ring": {"evict_after_ms": 5000}, "fronts": {"resp": {"allow_flush": True}}}
+SETTINGS = {"fronts": {"resp": {"allow_flush": True}}}
 
 
 def total(nodes: list[Node], metric: str) -> int:
@@ -76,6 +76,8 @@ def main(binary: str) -> None:
         exchange(nodes)
         backup(binary, first)
         nodes[2].process.kill()
+        # No eviction leaves fewer owners than there are copies.
+        output(binary, "ring", "apply", "--remove", nodes[2].name, "--address", f"127.0.0.1:{first.http}")
         seconds_until(lambda: total(left, "ring_members") == 2 * len(left))
         output("redis-cli", "-e", "-p", first.resp, "FLUSHALL")
         collected("FLUSHALL", left)
