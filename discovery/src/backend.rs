@@ -164,6 +164,8 @@ mod tests {
     use std::sync::Arc;
     use std::sync::atomic::{AtomicUsize, Ordering};
 
+    use peer_ring_testkit::log::Log;
+
     use super::*;
 
     /// A backend that always fails in one way, and counts.
@@ -211,39 +213,9 @@ mod tests {
         assert_eq!(goodbyes.load(Ordering::Relaxed), 1);
     }
 
-    /// A log that can be read.
-    #[derive(Clone, Default)]
-    struct Log(Arc<Mutex<Vec<u8>>>);
-
-    impl std::io::Write for Log {
-        fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
-            self.0.lock().unwrap().extend(bytes);
-            Ok(bytes.len())
-        }
-
-        fn flush(&mut self) -> std::io::Result<()> {
-            Ok(())
-        }
-    }
-
-    impl Log {
-        fn start(&self) -> tracing::subscriber::DefaultGuard {
-            let log = self.clone();
-            let fmt = tracing_subscriber::fmt().with_ansi(false);
-            tracing::subscriber::set_default(fmt.with_writer(move || log.clone()).finish())
-        }
-
-        /// The number of lines that contain `what`.
-        fn lines(&self, what: &str) -> usize {
-            let text = String::from_utf8(self.0.lock().unwrap().clone()).unwrap();
-            text.lines().filter(|line| line.contains(what)).count()
-        }
-    }
-
     #[tokio::test(start_paused = true)]
     async fn an_outage_is_told_when_it_begins_now_and_then_and_when_it_is_over() {
-        let log = Log::default();
-        let _guard = log.start();
+        let log = Log::start();
         let health = Health::new("test", Retry::new(Backoff::default().pauses()));
         let trouble = Trouble::Outage("gone".into());
         let outage = async {
@@ -266,8 +238,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_backend_that_breaks_every_session_fills_no_log_and_is_not_hammered() {
-        let log = Log::default();
-        let _guard = log.start();
+        let log = Log::start();
         let health = Health::new("test", Retry::new(Backoff::default().pauses()));
         let trouble = Trouble::Outage("broken off".into());
         let mut attempts = 0;

@@ -9,6 +9,7 @@
 pub mod certificates;
 pub mod golden;
 pub mod http;
+pub mod log;
 pub mod ports;
 pub mod process;
 pub mod redis;

@@ -2,11 +2,12 @@
 
 use std::io::{Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
-use std::process::Command;
 use std::time::Duration;
 
 use peer_ring_testkit::http::Client;
 use peer_ring_testkit::process::Process;
+use peer_ring_testkit::servers::is_there;
+use peer_ring_testkit::servers::redis::cli;
 use peer_ring_testkit::{PATIENCE, ports, until};
 
 use crate::harness::binary;
@@ -92,26 +93,14 @@ fn it_grows_and_shrinks_as_it_is_told_and_keeps_what_it_holds() {
     assert_eq!(code, Some(0), "{said}");
 }
 
-/// The output of `redis-cli`. If it is not installed, prints a notice and returns `None`.
-fn redis_cli(port: u16, command: &[&str]) -> Option<String> {
-    let output = Command::new("redis-cli").args(["-p", &port.to_string()]).args(command).output();
-    match output {
-        Ok(output) => Some(String::from_utf8_lossy(&output.stdout).trim().to_owned()),
-        Err(error) => {
-            let is_required = std::env::var("PEER_RING_REQUIRE_SERVERS").is_ok_and(|v| v == "1");
-            assert!(!is_required, "redis-cli: {error}");
-            println!("skipped: redis-cli: {error}");
-            None
-        }
-    }
-}
-
 #[test]
 fn a_value_set_at_one_node_is_got_from_another_with_redis_cli() {
+    if !is_there("redis-cli") {
+        return;
+    }
     let (_process, [resp, ..]) = start();
-    let Some(said) = redis_cli(resp, &["SET", "a", "1"]) else { return };
-    assert_eq!(said, "OK");
-    assert_eq!(redis_cli(resp + 2, &["GET", "a"]).unwrap(), "1");
+    assert_eq!(cli((Ipv4Addr::LOCALHOST, resp).into(), &["SET", "a", "1"]), "OK");
+    assert_eq!(cli((Ipv4Addr::LOCALHOST, resp + 2).into(), &["GET", "a"]), "1");
 }
 
 #[test]

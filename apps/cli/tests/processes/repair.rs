@@ -1,9 +1,8 @@
 //! Copies heal without reads, and deleted keys leave nothing behind.
 
 use std::fs;
-use std::io::{BufRead, BufReader, Write};
-use std::net::TcpStream;
 
+use peer_ring_testkit::redis::Redis;
 use peer_ring_testkit::{PATIENCE, until};
 
 use crate::harness::QUORUM;
@@ -77,9 +76,7 @@ fn nodes_at_their_memory_limit_serve_reads_and_take_writes_again_after_deletes()
     assert!((0..10).all(|key| put(key).status == 204));
     let refused = put(10);
     assert!(refused.status == 507 && refused.body.contains("out_of_memory"), "{}", refused.body);
-    let mut redis = TcpStream::connect(cluster.resp(0)).unwrap();
-    write!(redis, "SET k11 {value}\r\n").unwrap();
-    assert!(BufReader::new(redis).lines().next().unwrap().unwrap().starts_with("-OOM "));
+    assert!(Redis::to(cluster.resp(0)).ask(&format!("SET k11 {value}")).starts_with("-OOM "));
     until("the log warns", PATIENCE, || cluster.said(1).contains("% of its memory limit"));
     assert_eq!(cluster.client(1).get("/v1/kv/default/k0").unwrap().body, value);
     assert_eq!(cluster.client(1).delete("/v1/kv/default/k0?w=3").unwrap().status, 204);

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures::future::join_all;
 use peer_ring::{App, Config, Failure, Key, Node, NodeName, Plan, Records, Sighting, WireVersion};
+use peer_ring_testkit::log::Log;
 use peer_ring_testkit::ports::free_address;
+use peer_ring_testkit::{PATIENCE, until_async};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone)]
@@ -196,12 +197,8 @@ async fn a_node_that_restarts_empty_is_filled_before_it_counts() {
 }
 
 async fn replicated(node: &Node<Notes>) {
-    let wait = async {
-        while node.handle().replicated().await.is_err() {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(peer_ring_testkit::PATIENCE, wait).await.unwrap();
+    until_async("it has its data", PATIENCE, async || node.handle().replicated().await.is_ok())
+        .await;
 }
 
 #[actix_rt::test]
@@ -274,32 +271,14 @@ async fn an_app_that_panics_fails_its_command_and_no_node() {
     }
 }
 
-/// The log output of one thread.
-#[derive(Clone, Default)]
-struct Log(Arc<Mutex<Vec<u8>>>);
-
-impl std::io::Write for Log {
-    fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
-        self.0.lock().unwrap().extend(bytes);
-        Ok(bytes.len())
-    }
-
-    fn flush(&mut self) -> std::io::Result<()> {
-        Ok(())
-    }
-}
-
 #[actix_rt::test]
 async fn a_command_whose_key_or_plan_panics_fails_and_the_log_names_it() {
     let nodes = start_all(&configs(1)).await;
-    let log = Log::default();
-    let writer = log.clone();
-    let lines = tracing_subscriber::fmt().with_ansi(false).with_writer(move || writer.clone());
-    let _logged = tracing::subscriber::set_default(lines.finish());
+    let log = Log::start();
     assert_eq!(nodes[0].ask(Note::Keyless).await, Err(Failure::Panicked));
     assert_eq!(nodes[0].ask(Note::Planless).await, Err(Failure::Panicked));
     nodes[0].ask(put("key", "value")).await.unwrap();
-    let text = String::from_utf8(log.0.lock().unwrap().clone()).unwrap();
+    let text = log.text();
     assert!(text.contains(r"command=\x04") && text.contains("it has no key"), "{text}");
 }
 

@@ -14,7 +14,7 @@ use peer_ring::{App, Config, Key, Node, NodeId, NodeName, Plan, Records, Sightin
 use peer_ring_proto::grpc::{Peer, PeerServer};
 use peer_ring_proto::hello::{PeerIdentity, Protocols, Welcome};
 use peer_ring_proto::{Frame, RawFrame, WireVersion};
-use peer_ring_testkit::PATIENCE;
+use peer_ring_testkit::{PATIENCE, until_async};
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
@@ -154,9 +154,8 @@ async fn a_link_to_where_a_peer_was_ends_when_it_is_elsewhere() {
     let (node, tell) = start();
     seen(&tell, before).await;
     let both = [greeted(&mut streams).await, greeted(&mut streams).await];
-    while node.handle().stats().await.links.len() < 2 {
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+    let links = async || node.handle().stats().await.links.len();
+    until_async("both links stand", PATIENCE, async || links().await >= 2).await;
     seen(&tell, after).await;
     greeted(&mut later).await;
     for stream in both {

@@ -16,6 +16,7 @@ use peer_ring_proto::hello::{
 };
 use peer_ring_proto::{Frame, RawFrame, WireLimits, WireVersion};
 use peer_ring_testkit::ports::free_address;
+use peer_ring_testkit::{PATIENCE, until_async};
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 
@@ -185,9 +186,7 @@ async fn a_hello_for_another_node_leaves_the_links_as_they_are() {
     let configs = pair();
     let [one, two] = start_both(&configs).await;
     let links = async || two.handle().stats().await.links;
-    while links().await.len() < 2 {
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+    until_async("both links stand", PATIENCE, async || links().await.len() >= 2).await;
     let sent = |links: &[peer_ring::LinkStats]| links.iter().map(|link| link.sent).sum::<u64>();
     let before = sent(&links().await);
     // The hello that n1 would send if it believed that n3 is at n2's address.
@@ -214,9 +213,7 @@ async fn a_left_over_line_in_a_list_costs_nobody_a_link() {
         let links = one.handle().stats().await.links;
         (links.len(), links.iter().map(|link| link.sent).sum::<u64>())
     };
-    while sent().await.0 < 2 {
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+    until_async("both links stand", PATIENCE, async || sent().await.0 >= 2).await;
     let gone = Sighting::new(NodeName::new("n3").unwrap(), second.listen.to_string());
     list.send_replace(members.into_iter().chain([gone]).collect());
     let mut before = sent().await;
@@ -242,9 +239,7 @@ async fn a_node_without_a_ring_is_taken_in_by_no_member_that_its_discovery_does_
     let [_, config] = pair();
     let listen = config.listen;
     let starting = actix_rt::spawn(async move { start(&config).await });
-    while TcpStream::connect(listen).is_err() {
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+    until_async("it listens", PATIENCE, async || TcpStream::connect(listen).is_ok()).await;
     let member = PeerIdentity { cluster_id: ClusterId(0xbad), ..identity("n1") };
     let (code, text) = refusal(listen, member).await;
     assert_eq!(code, RefusalCode::Other);
@@ -299,9 +294,7 @@ async fn a_node_that_asks_why_nobody_dials_it_gets_no_link() {
     let listen = first.listen;
     // The first node waits for the second, whose address it knows.
     let starting = actix_rt::spawn(async move { start(&first).await });
-    while TcpStream::connect(listen).is_err() {
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+    until_async("it listens", PATIENCE, async || TcpStream::connect(listen).is_ok()).await;
     tokio::time::sleep(Duration::from_millis(100)).await;
     let (code, text) = refusal(listen, identity("n2")).await;
     assert_eq!(code, RefusalCode::Other);
@@ -309,12 +302,7 @@ async fn a_node_that_asks_why_nobody_dials_it_gets_no_link() {
     let two = start(&second).await;
     let links = async || two.handle().stats().await.links.len();
     // A node is up as soon as one of its two links to each peer is established.
-    let all = async {
-        while links().await < 2 {
-            tokio::time::sleep(Duration::from_millis(5)).await
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(10), all).await.expect("both links stand");
+    until_async("both links stand", Duration::from_secs(10), async || links().await >= 2).await;
     assert_eq!(links().await, 2);
     starting.await.unwrap();
 }
@@ -365,13 +353,8 @@ async fn a_linked_peer_that_sends_noise_loses_its_link_only() {
             assert!(matches!(answer, Some(Frame::Welcome(_))), "{answer:?}");
         }
     }
-    tokio::time::timeout(Duration::from_secs(5), async {
-        while !node.handle().stats().await.links.is_empty() {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    })
-    .await
-    .unwrap();
+    let has_none = async || node.handle().stats().await.links.is_empty();
+    until_async("no link is left", Duration::from_secs(5), has_none).await;
 }
 
 #[actix_rt::test]
@@ -385,13 +368,8 @@ async fn a_frame_that_was_changed_on_its_way_costs_the_link_and_is_counted() {
     let answer = answer(config.listen, frames).await;
     let Some(Frame::Welcome(Welcome { protocol, .. })) = answer else { panic!("{answer:?}") };
     assert_eq!(protocol, Protocols::WITH_LEVEL.max);
-    tokio::time::timeout(Duration::from_secs(5), async {
-        while node.handle().stats().await.frames_damaged == 0 {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    })
-    .await
-    .unwrap();
+    let is_counted = async || node.handle().stats().await.frames_damaged > 0;
+    until_async("the damage is counted", Duration::from_secs(5), is_counted).await;
     assert!(node.handle().stats().await.links.is_empty());
     assert!(node.handle().render_metrics().await.contains("peer_ring_frames_damaged_total 1"));
 }

@@ -1,10 +1,10 @@
 //! Users, their rights, and the port for orders.
 
 use std::fs;
-use std::io::{BufRead, BufReader, Write};
-use std::net::TcpStream;
+use std::io::Write;
 
 use peer_ring_testkit::http::Client;
+use peer_ring_testkit::redis::inline::{Redis, connect};
 use peer_ring_testkit::{PATIENCE, until};
 use tempfile::TempDir;
 
@@ -31,9 +31,6 @@ struct Guarded {
     tenant: String,
     admin: String,
 }
-
-/// A Redis connection.
-struct Redis(BufReader<TcpStream>);
 
 impl Guarded {
     fn start() -> Self {
@@ -62,33 +59,13 @@ impl Guarded {
     }
 
     fn redis(&self) -> Redis {
-        let stream = TcpStream::connect(self.cluster.resp(0)).unwrap();
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
-        Redis(BufReader::new(stream))
+        Redis(connect(self.cluster.resp(0)))
     }
 
     fn redis_as(&self, user: &str, password: &str) -> Redis {
         let mut redis = self.redis();
         assert_eq!(redis.ask(&format!("AUTH {user} {password}")), "+OK");
         redis
-    }
-}
-
-impl Redis {
-    /// The reply on one line, without the lengths of its parts.
-    fn ask(&mut self, command: &str) -> String {
-        write!(self.0.get_mut(), "{command}\r\n").unwrap();
-        self.reply()
-    }
-
-    fn reply(&mut self) -> String {
-        let mut line = || (&mut self.0).lines().next().unwrap().unwrap();
-        let first = line();
-        match (first.as_bytes()[0], first[1..].parse::<usize>()) {
-            (b'$', Ok(_)) => line(),
-            (b'*', Ok(count)) => (0..count).map(|_| self.reply()).collect::<Vec<_>>().join("|"),
-            _ => first,
-        }
     }
 }
 
@@ -160,7 +137,10 @@ fn over_the_redis_protocol_each_user_has_its_own_rights_and_no_others() {
         "PING",
     ];
     let allowed = |mut redis: Redis, refusal: &str| -> Vec<_> {
-        commands.into_iter().filter(|it| !redis.ask(it).starts_with(refusal)).collect()
+        let allowed =
+            commands.into_iter().filter(|it| !redis.ask(it).starts_with(refusal)).collect();
+        assert_ne!(redis.ask("PING"), "", "the connection has lasted");
+        allowed
     };
     assert_eq!(allowed(node.redis(), "-NOAUTH"), [""; 0]);
     for line in ["INCR n", "SET k v GET", "GETSET k v", "GETEX k", "RENAME k k", "EVAL return 0"] {
@@ -181,16 +161,20 @@ fn over_the_redis_protocol_each_user_has_its_own_rights_and_no_others() {
     assert!(redis.ask("HELLO 2").starts_with("-NOAUTH HELLO must be called"));
     assert!(redis.ask(&format!("HELLO 2 AUTH admin {}", node.reader)).starts_with("-WRONGPASS"));
     assert!(redis.ask(&format!("AUTH {} reader", node.reader)).starts_with("-WRONGPASS"));
-    assert!(redis.ask(&format!("HELLO 2 AUTH admin {}", node.admin)).starts_with("server|redis"));
-    assert_eq!(redis.ask("ACL WHOAMI"), "admin");
-    assert!(redis.ask("ACL LIST").contains("|user reader on ~* &* -@all +@connection +@read|"));
     assert!(
-        redis.ask("ACL CAT").contains("|write|") && redis.ask("ACL CAT write").contains("|set|")
+        redis.ask(&format!("HELLO 2 AUTH admin {}", node.admin)).starts_with("*[server redis ")
+    );
+    assert_eq!(redis.ask("ACL WHOAMI"), "admin");
+    assert!(
+        redis.ask("ACL LIST").contains(" user reader on ~* &* -@all +@connection +@read user ")
+    );
+    assert!(
+        redis.ask("ACL CAT").contains(" write ") && redis.ask("ACL CAT write").contains(" set ")
     );
     assert_eq!(redis.ask("RESET"), "+RESET");
     assert!(redis.ask("ACL WHOAMI").starts_with("-NOAUTH"));
     write!(redis.0.get_mut(), "*2\r\n$4\r\nAUTH\r\n$9000000\r\n{}", "x".repeat(20_000)).unwrap();
-    assert!(redis.reply().starts_with("-NOAUTH"), "a stranger gets no room for a large request");
+    assert!(redis.next().starts_with("-NOAUTH"), "a stranger gets no room for a large request");
 
     let config = node.cluster.config(0);
     let printed = succeed(&format!("node --print-config --config {}", config.display()));

@@ -29,15 +29,10 @@ fn one_client_too_many_is_told_so() {
     assert_eq!(third.told(), "-ERR max number of clients reached");
     assert!(third.is_closed());
     drop(one);
-    let start = Instant::now();
-    loop {
+    until("a place becomes free", Duration::from_secs(10), || {
         let mut next = Redis::to(world.redis[0]);
-        if next.try_send(b"PING\r\n").is_ok() && next.try_told().is_ok_and(|told| told == "+PONG") {
-            break;
-        }
-        assert!(start.elapsed() < Duration::from_secs(10), "no place becomes free");
-        sleep(Duration::from_millis(10));
-    }
+        next.try_send(b"PING\r\n").is_ok() && next.try_told().is_ok_and(|told| told == "+PONG")
+    });
 }
 
 #[test]
