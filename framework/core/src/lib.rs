@@ -122,8 +122,6 @@
 //! | commands that decide | [`change`] |
 //! | how records move | [`handoff`] |
 //! | the orders to a disk | [`storage`] |
-//! | the app interface | [`app`] |
-//! | persistence | [`storage`] |
 //! | the app interface | [`app`], [`service`] |
 //! | the other actors | [`membership`], [`coordinator`], [`replica`] |
 //! | a shard's other parts, which are private | `persistence`, `memory`, `repartition` |
