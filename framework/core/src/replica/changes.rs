@@ -138,18 +138,22 @@ impl ReplicaStore {
         check_credible(records)?;
         self.note_repair(records);
         self.note_displaced(records);
-        self.merge(records, obsolete)
+        Ok(self.store_fresher(records, obsolete))
     }
 
-    /// Stores the `records` that are fresher than the table's, and returns their number. Stores
-    /// nothing if any record is not credible. A record below `obsolete` is stored only in place of
-    /// another one.
+    /// As [`Self::store_fresher`], but stores nothing if any record is not credible.
     pub(super) fn merge(
         &mut self,
         records: &[Entry],
         obsolete: Watermark,
     ) -> Result<usize, Refusal> {
         check_credible(records)?;
+        Ok(self.store_fresher(records, obsolete))
+    }
+
+    /// Stores the credible `records` that are fresher than the table's, and returns their number.
+    /// A record below `obsolete` is stored only in place of another one.
+    pub(super) fn store_fresher(&mut self, records: &[Entry], obsolete: Watermark) -> usize {
         let mut news = 0;
         for entry in records {
             let freshness = entry.record.freshness;
@@ -177,7 +181,7 @@ impl ReplicaStore {
             self.see(entry.record.view());
             self.note(|| entry.clone());
         }
-        Ok(news)
+        news
     }
 
     /// Notes a record that is put into the table.

@@ -176,7 +176,7 @@ impl ReplicaStore {
             pull.proof = pull.proof.min(Proof::Covered);
         }
         self.note_displaced(&records);
-        if self.merge(&records, Watermark::NONE).ok()? > 0 {
+        if self.store_fresher(&records, Watermark::NONE) > 0 {
             reached(Mark::RecordPulled);
         }
         Some(())
