@@ -166,9 +166,9 @@ mod tests {
     }
 
     #[test]
-    fn the_readme_lists_every_command_and_no_other() {
-        let readme = include_str!("../../../../../docs/redis.md");
-        let (_, section) = readme.split_once("\n## Redis commands\n").unwrap();
+    fn the_manual_lists_every_command_and_no_other() {
+        let page = include_str!("../../../../../docs/redis.md");
+        let (_, section) = page.split_once("\n## Redis commands\n").unwrap();
         let (table, _) = section.split_once("\n### ").unwrap();
         let listed = table.lines().filter_map(|line| line.strip_prefix("| `")?.split('`').next());
         let wanted = |of_collections| {

@@ -87,8 +87,8 @@ mod tests {
     use peer_ring_fronts::resp::failure::code;
 
     #[test]
-    fn the_readme_explains_the_code_of_every_failure() {
-        let readme = include_str!("../../../../../docs/errors.md");
+    fn the_manual_explains_the_code_of_every_failure() {
+        let page = include_str!("../../../../../docs/errors.md");
         let may_have_happened = true;
         for failure in [
             Failure::QuorumNotMet { acked: 1, wanted: 2, may_have_happened },
@@ -107,7 +107,7 @@ mod tests {
             Failure::OutOfMemory { may_have_happened },
         ] {
             let begins = format!("| `{}` | ", code(&failure));
-            let mut rows = readme.lines().filter(|line| line.starts_with(&begins));
+            let mut rows = page.lines().filter(|line| line.starts_with(&begins));
             let name = format!("`{}`", failure.code());
             assert!(rows.any(|row| row.contains(&name)), "{begins}{name}");
         }
