@@ -37,7 +37,8 @@ pub(super) fn write_acl(
         (b"CAT", 2) => write_all(CATEGORIES.iter().map(|it| &it[1..]), writer),
         (b"CAT", 3) => {
             let category = request.get(2).unwrap_or_default();
-            let commands = commands_in(category, &front.commands);
+            let all = front.all_commands();
+            let commands = commands_in(category, &all);
             if commands.is_empty() {
                 let given = quoted(category);
                 return Err(RequestRefusal::UnknownCategory { given });

@@ -5,6 +5,7 @@ use std::pin::Pin;
 use peer_ring::security::Rights;
 
 use super::replies::Replies;
+use crate::resp::flags::Flags;
 use crate::resp::request::Request;
 use crate::resp::spec::CommandSpec;
 use crate::resp::value::Value;
@@ -15,10 +16,12 @@ pub trait RedisCommand: Send + Sync {
     /// Its name, in lower case.
     fn name(&self) -> &'static str;
 
-    /// Its row: the arity that the front checks before it passes a request on, and what `COMMAND` reports on a node
-    /// without the store. By default it takes any arguments.
+    /// Its row: the arity that the front checks before it passes a request on, and what `COMMAND` reports.
+    /// By default it takes any arguments, and is reported as a write if it needs the right to write.
     fn spec(&self) -> CommandSpec {
-        CommandSpec::new(self.name(), -1)
+        let writes = self.rights().contains(Rights::WRITE);
+        let flags = if writes { Flags::NONE } else { Flags::NO_CLASS };
+        CommandSpec { flags, ..CommandSpec::new(self.name(), -1) }
     }
 
     /// The rights that it needs in its module.

@@ -114,6 +114,18 @@ impl RedisFront {
         self.modules.iter().position(|command| command.spec.is_named(name))
     }
 
+    /// The rows that `COMMAND` and `ACL CAT` report: the front's own, then those of the modules. Of several with one
+    /// name, only the first is ever served, and so reported.
+    pub fn all_commands(&self) -> Vec<CommandSpec> {
+        let mut all = self.commands.clone();
+        for ModuleCommand { spec, .. } in &self.modules {
+            if !all.iter().any(|earlier| earlier.name == spec.name) {
+                all.push(*spec);
+            }
+        }
+        all
+    }
+
     /// The index of unknown commands in the metrics.
     pub fn unknown_index(&self) -> usize {
         self.commands.len()

@@ -109,11 +109,7 @@ impl ModuleSession {
                 state.writer().simple("OK");
             }
             Handler::Client => write_client(request, &client, &front, &mut state.writer())?,
-            Handler::Command => {
-                let of_modules = front.modules.iter().map(|command| command.spec);
-                let all: Vec<_> = front.commands.iter().copied().chain(of_modules).collect();
-                write_command(request, &all, &mut state.writer())?;
-            }
+            Handler::Command => write_command(request, &front.all_commands(), &mut state.writer())?,
             Handler::Hello => {
                 state.hello(request)?;
                 write_hello(client.id(), &mut state.writer());

@@ -45,8 +45,10 @@ impl<N: SessionNode> Session<N> {
                     Ok(write_client(&request, &client, &front, writer)?)
                 });
             }
-            SessionCommand::Command => self
-                .write_local(row, |writer| Ok(write_command(&request, &front.commands, writer)?)),
+            SessionCommand::Command => {
+                let all = front.all_commands();
+                self.write_local(row, |writer| Ok(write_command(&request, &all, writer)?));
+            }
             SessionCommand::Config => {
                 let (namespace, bytes_max) = (self.namespace, self.asking.node.memory_bytes_max());
                 self.write_local(row, |writer| {

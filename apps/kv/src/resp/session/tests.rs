@@ -1,5 +1,6 @@
 //! Session tests with a fake node. Each test controls the timing and order of responses.
 
+mod catalogue;
 mod one_by_one;
 mod order;
 mod store;
@@ -17,7 +18,7 @@ use peer_ring_core::key::Partitions;
 use peer_ring_core::record::Version;
 use peer_ring_fronts::redis::front::RedisFront;
 use peer_ring_fronts::resp::refusal::write_protocol_error;
-use peer_ring_fronts::{FrontConfig, FrontSecurity, Limits, RedisConfig};
+use peer_ring_fronts::{FrontConfig, FrontSecurity, Limits, RedisCommand, RedisConfig};
 
 use super::super::request::{Limits as ProtocolLimits, ProtocolError, RequestParser};
 use super::*;
@@ -74,13 +75,23 @@ impl World {
     }
 
     fn with(limits: Limits, config: RedisConfig, settings: Settings) -> Self {
+        Self::with_module(limits, config, settings, &[])
+    }
+
+    fn with_module(
+        limits: Limits,
+        config: RedisConfig,
+        settings: Settings,
+        module: &[Arc<dyn RedisCommand>],
+    ) -> Self {
         let address = SocketAddr::from(([127, 0, 0, 1], 6379));
         let config = FrontConfig { redis: Some(config), limits, ..FrontConfig::default() };
         let namespace = Namespace::default();
         let namespaces = crate::Namespaces::new([(namespace.clone(), settings)].into());
         let store = Arc::new(StoreFront::new(&config, &namespace, &namespaces));
         let (security, commands) = (FrontSecurity::default(), crate::resp::commands(namespace));
-        let front = RedisFront::new(&config, &security, address, commands, []);
+        let front =
+            RedisFront::new(&config, &security, address, commands, [("shop", module, None)]);
         let client = front.clients.enter(address, address);
         let node = Fake { asked: Vec::new(), partitions: Partitions::new(4), has_old_wire: true };
         Self {
@@ -115,7 +126,7 @@ impl World {
                 NextAction::Perform(Work::OnLevel(..)) => unreachable!("the namespace is plain"),
                 NextAction::Block(_) => unreachable!("no line blocks"),
                 NextAction::Module(..) | NextAction::Perform(Work::Track(_)) => {
-                    unreachable!("the front has no module")
+                    unreachable!("no line is for a module")
                 }
                 NextAction::Go | NextAction::Close | NextAction::HangUp => {}
             }
