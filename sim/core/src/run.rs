@@ -27,7 +27,7 @@ use crate::faults::Kind;
 use crate::faults::timetable::Timetable;
 use crate::plan::Plan;
 use crate::run::clients::{Alarm, Clients, FinishedCall, TIMEOUT_AFTER_HEAL};
-use crate::service::AnyService;
+use crate::service::AnyServices;
 use crate::story::{self, Story};
 use crate::subject::journal::{Entry, Outcome};
 use crate::subject::{EntryOf, JournalOf, Subject};
@@ -162,7 +162,7 @@ struct Runner<'a, S: Subject> {
     clients: Clients<'a, S>,
     timetable: Timetable,
     memory: S::Memory,
-    service: Option<AnyService>,
+    services: AnyServices,
 }
 
 /// A snapshot of a run's progress.
@@ -195,8 +195,8 @@ impl<'a, S: Subject> Runner<'a, S> {
         } else if S::HAS_SERVICE {
             world.found_with_namespaces();
         }
-        let service = subject.service(&plan.settings);
-        if S::HAS_SERVICE || service.is_some() {
+        let services = subject.services(&plan.settings);
+        if S::HAS_SERVICE || !services.is_empty() {
             world.start_services();
         }
         Self {
@@ -206,7 +206,7 @@ impl<'a, S: Subject> Runner<'a, S> {
             clients: Clients::new(subject, plan),
             timetable: Timetable::new(plan.faults.clone()),
             memory: S::Memory::default(),
-            service,
+            services,
         }
     }
 
@@ -454,13 +454,14 @@ impl<'a, S: Subject> Runner<'a, S> {
                 }
             }
             Happening::About(activity) => self.timetable.take_activity(activity, &mut self.world),
-            Happening::Service(node, event) if self.world.is_up(node) => match &mut self.service {
-                Some(service) => service.serve(&mut self.world, node, event),
-                None => {
+            Happening::Service(node, event) if self.world.is_up(node) => {
+                if self.services.is_empty() {
                     let at = (&mut self.world, node);
                     self.subject.serve(&self.plan.settings, &mut self.memory, at, event)?;
+                } else {
+                    self.services.serve(&mut self.world, node, &event);
                 }
-            },
+            }
             Happening::Service(..) => {}
             Happening::Crashed(node) => self.clients.take_crash(node, &mut self.world),
             Happening::Reply { caller, result } => {

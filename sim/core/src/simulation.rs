@@ -49,7 +49,7 @@ pub use user_app::{Seen, UserApp};
 pub type Yours<A> = UserApp<A>;
 
 use crate::faults::{Cut, Fault, Partition};
-use crate::service::AnyService;
+use crate::service::AnyServices;
 use crate::subject::Subject;
 use crate::subject::ask;
 use crate::world::cluster::Cluster;
@@ -75,7 +75,7 @@ pub struct Builder {
 pub struct Simulation<A> {
     world: World,
     app: A,
-    service: Option<AnyService>,
+    services: AnyServices,
     callers: u64,
     faults: Vec<(u32, Fault)>,
     count: u32,
@@ -135,25 +135,26 @@ impl<A: App> Campaign<UserApp<A>> {
     #[must_use]
     pub fn start(self) -> Simulation<A> {
         let source = self.options.faults.sources()[0];
-        let UserApp { app, nodes, spares, replicas, placement, service, .. } = self.subject;
+        let services = self.subject.make_services();
+        let UserApp { app, nodes, spares, replicas, placement, .. } = self.subject;
         let mut cluster = Cluster::new(nodes + spares, replicas);
         cluster.discovery.source = source;
         cluster.ring.placement = placement;
         cluster.spares = (nodes..nodes + spares).map(NodeIndex).collect();
-        let service = service.map(|make| make(&app));
-        Simulation::found(self.seed, cluster, app, service)
+        Simulation::found(self.seed, cluster, app, services)
     }
 }
 
 impl<A: App> Simulation<A> {
-    fn found(seed: u64, mut cluster: Cluster, app: A, service: Option<AnyService>) -> Self {
+    fn found(seed: u64, mut cluster: Cluster, app: A, services: AnyServices) -> Self {
         let apps = user_app::apps_of(&app);
         cluster.agreed = apps.agreed_namespaces();
         let mut world = World::new(seed, cluster, apps, Trace::default());
-        if service.is_some() {
+        if !services.is_empty() {
             world.start_services();
         }
-        let mut simulation = Self { world, app, service, callers: 0, faults: Vec::new(), count: 0 };
+        let mut simulation =
+            Self { world, app, services, callers: 0, faults: Vec::new(), count: 0 };
         simulation.world.found();
         simulation.settle();
         simulation
@@ -214,8 +215,7 @@ impl<A: App> Simulation<A> {
     pub fn tell<S: Service>(&mut self, node: &str, request: S::Request) {
         let node = self.index(node);
         assert!(self.world.is_running(node), "{node} is down or paused");
-        let service = self.service.as_mut().expect("the simulation has a service");
-        service.tell::<S>(&mut self.world, node, request);
+        self.services.tell::<S>(&mut self.world, node, request);
     }
 
     /// Takes the events that a node's [service](Campaign::service) has had for its callers.
@@ -224,7 +224,7 @@ impl<A: App> Simulation<A> {
     /// When there is no service of this type.
     pub fn take_events<S: Service>(&mut self, node: &str) -> Vec<S::Event> {
         let node = self.index(node);
-        self.service.as_mut().expect("the simulation has a service").take_events::<S>(node)
+        self.services.take_events::<S>(node)
     }
 
     /// Advances time.
@@ -332,11 +332,11 @@ impl<A: App> Simulation<A> {
     /// The next happening before `end` that is not for a service.
     fn next(&mut self, end: Time) -> Option<Happening> {
         loop {
-            match (self.world.next(end)?, &mut self.service) {
-                (Happening::Service(node, event), Some(service)) if self.world.is_up(node) => {
-                    service.serve(&mut self.world, node, event);
+            match self.world.next(end)? {
+                Happening::Service(node, event) if self.world.is_up(node) => {
+                    self.services.serve(&mut self.world, node, &event);
                 }
-                (happening, _) => return Some(happening),
+                happening => return Some(happening),
             }
         }
     }

@@ -21,7 +21,7 @@ use peer_ring_core::ring::{Placement, Ring};
 use crate::check::Violation;
 use crate::faults::{Alteration, Kind};
 use crate::plan::{Plan, Planned};
-use crate::service::AnyService;
+use crate::service::AnyServices;
 use crate::story::Words;
 use crate::subject::dialogue::Dialogue;
 use crate::subject::journal::{Entry, Journal};
@@ -122,9 +122,9 @@ pub trait Subject: Sync + Sized {
         None
     }
 
-    /// A service that the run hosts by itself, without callers. [`Subject::serve`] then gets no input.
-    fn service(&self, _: &Self::Settings) -> Option<AnyService> {
-        None
+    /// The services that the run hosts by itself, without callers. If there are any, [`Subject::serve`] gets no input.
+    fn services(&self, _: &Self::Settings) -> AnyServices {
+        AnyServices::default()
     }
 
     /// Gives an input to the service of a node that is up. The service's state belongs in `memory`, usually as

@@ -1,6 +1,5 @@
-//! One service, on real nodes and in the simulator.
+//! The same services, on real nodes and in the simulator.
 
-use std::sync::mpsc;
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -11,6 +10,8 @@ use peer_ring::{App, Config, Key, Node, NodeName, Plan, Records, Seat, Service, 
 use peer_ring_sim::Simulation;
 use peer_ring_testkit::PATIENCE;
 use peer_ring_testkit::ports::free_address;
+use tokio::sync::mpsc;
+use tokio::time::timeout;
 
 #[derive(Clone)]
 struct Hits;
@@ -88,12 +89,45 @@ impl Actor for Relay {
     }
 }
 
+/// Casts each request to a peer at once. The peer counts a hit.
+#[derive(Default)]
+struct Direct(Option<Seat>);
+
+impl Service for Direct {
+    const NAME: &'static str = "direct";
+    type App = Hits;
+    type Request = &'static str;
+    type Event = Option<u64>;
+}
+
+impl Actor for Direct {
+    type In = In<u64, &'static str>;
+    type Out = Out<String, Option<u64>>;
+
+    fn handle(&mut self, _: Now, input: Self::In, out: &mut Outbox<Self::Out>) {
+        match input {
+            In::Cluster(cluster) => self.0 = cluster.linked.first().copied(),
+            In::Request(page) => out.push(Out::Cast(self.0.expect("it has a peer"), page.into())),
+            In::Cast(_, page) => out.push(Out::Ask(0, page.escape_ascii().to_string())),
+            In::Reply(_, hits) => out.push(Out::Event(hits.ok())),
+            _ => {}
+        }
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        None
+    }
+
+    fn wake(&mut self, _: Now, _: &mut Outbox<Self::Out>) {}
+}
+
 const NAMES: [&str; 3] = ["n1", "n2", "n3"];
 const EVENTS: [Event; 2] = [Event::Announced, Event::Counted(Some(1))];
 
 #[actix_rt::test]
 async fn a_service_casts_asks_and_is_woken_on_real_nodes() {
-    let (all, (sender, events)) = (NAMES.map(|name| (name, free_address())), mpsc::channel());
+    let all = NAMES.map(|name| (name, free_address()));
+    let (sender, mut received) = mpsc::unbounded_channel::<Event>();
     let members = all.map(|(name, at)| Sighting::new(NodeName::new(name).unwrap(), at.to_string()));
     let start = |(name, listen)| {
         let (mut config, sender) = (Config::new(name).unwrap(), sender.clone());
@@ -102,9 +136,12 @@ async fn a_service_casts_asks_and_is_woken_on_real_nodes() {
         builder.service(|_| Relay::default(), move |event| _ = sender.send(event)).start()
     };
     let nodes: Vec<_> = join_all(all.map(start)).await.into_iter().map(Result::unwrap).collect();
-    tokio::time::timeout(PATIENCE, join_all(nodes.iter().map(Node::ready))).await.unwrap();
+    timeout(PATIENCE, join_all(nodes.iter().map(Node::ready))).await.unwrap();
     nodes[0].handle().service_handle::<Relay>().unwrap().tell("page");
-    let mut events = [(); 2].map(|()| events.recv_timeout(PATIENCE).unwrap());
+    let mut events = Vec::new();
+    for _ in 0..EVENTS.len() {
+        events.push(timeout(PATIENCE, received.recv()).await.unwrap().unwrap());
+    }
     events.sort();
     assert_eq!(events, EVENTS);
 }
@@ -117,6 +154,27 @@ fn the_same_service_does_the_same_in_the_simulator() {
     let mut events = Vec::from_iter(NAMES.iter().flat_map(|it| sim.take_events::<Relay>(it)));
     events.sort();
     assert_eq!(events, EVENTS);
+}
+
+#[test]
+fn each_service_of_a_simulated_node_gets_only_its_own_casts_and_replies() {
+    let relayed = Simulation::new(1).app(Hits).service(|_| Relay::default());
+    let mut sim = relayed.service(|_| Direct::default()).start();
+    sim.tell::<Relay>("n1", "page");
+    sim.tell::<Direct>("n1", "unannounced");
+    sim.run_for(Duration::from_secs(3));
+    let mut events = Vec::from_iter(NAMES.iter().flat_map(|it| sim.take_events::<Relay>(it)));
+    events.sort();
+    assert_eq!(events, EVENTS);
+    let hits = Vec::from_iter(NAMES.iter().flat_map(|it| sim.take_events::<Direct>(it)));
+    assert_eq!(hits, [Some(1)]);
+}
+
+#[test]
+#[should_panic(expected = "two services are called relay")]
+fn a_simulation_with_two_services_of_one_name_is_refused() {
+    let relayed = Simulation::new(1).app(Hits).service(|_| Relay::default());
+    drop(relayed.service(|_| Relay::default()));
 }
 
 #[actix_rt::test]

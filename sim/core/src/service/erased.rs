@@ -1,4 +1,4 @@
-//! An author's service on all nodes, without its type.
+//! An author's services on all nodes, without their types.
 
 use std::any::Any;
 use std::sync::Arc;
@@ -8,12 +8,13 @@ use peer_ring_core::service::{Service, Start};
 use crate::service::Services;
 use crate::world::{NodeIndex, ServiceEvent, World};
 
-/// The services of a run, for a driver that does not know their type.
+/// The services of a run, for a driver that does not know their types.
+#[derive(Default)]
 #[non_exhaustive]
-pub struct AnyService(Box<dyn Erased>);
+pub struct AnyServices(Vec<Box<dyn Erased>>);
 
 trait Erased: Any + Send {
-    fn serve(&mut self, world: &mut World, node: NodeIndex, event: ServiceEvent);
+    fn serve(&mut self, world: &mut World, node: NodeIndex, event: &ServiceEvent);
 }
 
 struct Typed<S: Service> {
@@ -24,14 +25,24 @@ struct Typed<S: Service> {
     events: Vec<(NodeIndex, S::Event)>,
 }
 
-impl AnyService {
-    /// Calls `new` for each start of a node.
-    pub fn new<S: Service>(app: S::App, new: Arc<dyn Fn(Start) -> S + Send + Sync>) -> Self {
-        Self(Box::new(Typed { services: Services::default(), app, new, events: Vec::new() }))
+impl AnyServices {
+    /// Adds a service to each node, and calls `new` for each start of a node.
+    ///
+    /// # Panics
+    /// When there are 32 services already.
+    pub fn push<S: Service>(&mut self, app: S::App, new: Arc<dyn Fn(Start) -> S + Send + Sync>) {
+        let services = Services::numbered(u8::try_from(self.0.len()).unwrap_or(u8::MAX));
+        self.0.push(Box::new(Typed::<S> { services, app, new, events: Vec::new() }));
     }
 
-    pub(crate) fn serve(&mut self, world: &mut World, node: NodeIndex, event: ServiceEvent) {
-        self.0.serve(world, node, event);
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(crate) fn serve(&mut self, world: &mut World, node: NodeIndex, event: &ServiceEvent) {
+        for service in &mut self.0 {
+            service.serve(world, node, event);
+        }
     }
 
     pub(crate) fn tell<S: Service>(
@@ -40,7 +51,10 @@ impl AnyService {
         node: NodeIndex,
         request: S::Request,
     ) {
-        self.typed::<S>().run(world, node, |all, world| all.tell(world, node, request));
+        let typed = self.typed::<S>();
+        typed.start(world, node);
+        typed.services.tell(world, node, request);
+        typed.flush(world, node);
     }
 
     pub(crate) fn take_events<S: Service>(&mut self, node: NodeIndex) -> Vec<S::Event> {
@@ -48,22 +62,25 @@ impl AnyService {
     }
 
     fn typed<S: Service>(&mut self) -> &mut Typed<S> {
-        let any: &mut dyn Any = &mut *self.0;
-        any.downcast_mut().expect("the simulation has a service of this type")
+        for service in &mut self.0 {
+            let any: &mut dyn Any = &mut **service;
+            if let Some(typed) = any.downcast_mut::<Typed<S>>() {
+                return typed;
+            }
+        }
+        panic!("this simulation has no service {} of that type", S::NAME)
     }
 }
 
 impl<S: Service> Typed<S> {
-    fn run(
-        &mut self,
-        world: &mut World,
-        node: NodeIndex,
-        input: impl FnOnce(&mut Services<S>, &World),
-    ) {
+    fn start(&mut self, world: &mut World, node: NodeIndex) {
         if self.services.start(world, node, &*self.new) {
             self.services.serve(world, node, ServiceEvent::Changed);
+            self.flush(world, node);
         }
-        input(&mut self.services, world);
+    }
+
+    fn flush(&mut self, world: &mut World, node: NodeIndex) {
         while let Some(event) = self.services.next_event(world, node, || self.app.clone()) {
             self.events.push((node, event));
         }
@@ -71,7 +88,12 @@ impl<S: Service> Typed<S> {
 }
 
 impl<S: Service> Erased for Typed<S> {
-    fn serve(&mut self, world: &mut World, node: NodeIndex, event: ServiceEvent) {
-        self.run(world, node, |all, world| all.serve(world, node, event));
+    fn serve(&mut self, world: &mut World, node: NodeIndex, event: &ServiceEvent) {
+        self.start(world, node);
+        // Woken for the events of another, a service could forget its deadline unnoticed.
+        if self.services.is_for(world, node, event) {
+            self.services.serve(world, node, event.clone());
+            self.flush(world, node);
+        }
     }
 }

@@ -13,8 +13,8 @@ use crate::plan::{Plan, Swarm};
 use crate::run::swarm::{self, Report};
 use crate::run::{self, Outcomes};
 use crate::schedule::{self, Mistake};
-use crate::service::AnyService;
-use crate::simulation::user_app::Former;
+use crate::service::{AnyServices, SERVICES_MAX};
+use crate::simulation::user_app::{AddService, Former};
 use crate::simulation::{Found, Seen, UserApp};
 use crate::subject::Subject;
 use crate::world::random::Stream;
@@ -126,16 +126,19 @@ impl<A: App> Campaign<UserApp<A>> {
     /// In a campaign it has no callers: checks see what its commands have done.
     ///
     /// # Panics
-    /// When there is a service already. A simulated node has one at most.
+    /// When there is a service of that name already, or there are 32.
     #[must_use]
     pub fn service<S: Service<App = A>>(
         mut self,
         new: impl Fn(Start) -> S + Send + Sync + 'static,
     ) -> Self {
-        assert!(self.subject.service.is_none(), "a simulated node has one service at most");
+        let all = &mut self.subject.services;
+        assert!(all.iter().all(|it| it.0 != S::NAME), "two services are called {}", S::NAME);
+        assert!(all.len() < usize::from(SERVICES_MAX), "there are {SERVICES_MAX} services already");
         let new: Arc<dyn Fn(Start) -> S + Send + Sync> = Arc::new(new);
-        let make = move |app: &A| AnyService::new(app.clone(), Arc::clone(&new));
-        self.subject.service = Some(Box::new(make));
+        let add = move |app: &A, to: &mut AnyServices| to.push::<S>(app.clone(), Arc::clone(&new));
+        let add: AddService<A> = Box::new(add);
+        all.push((S::NAME, add));
         self
     }
 

@@ -37,7 +37,7 @@ fn cluster(nodes: u8, spares: u8) -> Cluster {
 }
 
 fn start(cluster: Cluster) -> Simulation<Kv> {
-    Simulation::found(1, cluster, Kv::default(), None)
+    Simulation::found(1, cluster, Kv::default(), Default::default())
 }
 
 fn command(action: Action) -> Command {
@@ -189,8 +189,12 @@ fn a_contended_counter_makes_progress_at_any_steady_latency() {
     for (seed, one_way) in (0..12).zip(latencies.into_iter().cycle()) {
         let latency =
             Latency { slow: Chance::percent(0), ..Latency::between(one_way, one_way * 11 / 10) };
-        let mut sim =
-            Simulation::found(seed, Cluster { latency, ..cluster(3, 0) }, Kv::default(), None);
+        let mut sim = Simulation::found(
+            seed,
+            Cluster { latency, ..cluster(3, 0) },
+            Kv::default(),
+            Default::default(),
+        );
         sim.contend(&[0, 1, 2], 300);
         let Reply::Value(Some(found)) = sim.run("n1", Action::Get { key: "counter".into() }) else {
             panic!("there is no counter");

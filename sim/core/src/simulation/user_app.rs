@@ -12,7 +12,7 @@ use serde::Serialize;
 
 use crate::check::Violation;
 use crate::plan::Planned;
-use crate::service::AnyService;
+use crate::service::AnyServices;
 use crate::story::{AppWords, Words};
 use crate::subject::journal::Journal;
 use crate::subject::{Asking, Caller, EntryOf, JournalOf, Sizes, Subject, ask};
@@ -33,7 +33,7 @@ pub struct UserApp<A: App> {
     pub(super) reaction: Option<Reaction<A>>,
     pub(super) former: Option<Former<A>>,
     pub(super) checks: Vec<(&'static str, Check<A>)>,
-    pub(super) service: Option<MakeService<A>>,
+    pub(super) services: Vec<(&'static str, AddService<A>)>,
 }
 
 /// Draws a client's command.
@@ -43,8 +43,8 @@ pub(super) type Reaction<A> =
     Box<dyn Fn(&<A as App>::Command, &<A as App>::Reply) -> Option<<A as App>::Command> + Sync>;
 /// Looks for something that contradicts a claim.
 pub(super) type Check<A> = Box<dyn Fn(&Seen<A>) -> Result<(), String> + Sync>;
-/// Makes the services of one run.
-pub(super) type MakeService<A> = Box<dyn Fn(&A) -> AnyService + Sync>;
+/// Adds a service to those of one run.
+pub(super) type AddService<A> = Box<dyn Fn(&A, &mut AnyServices) + Sync>;
 
 /// Converts a command into a request for the previous version.
 type AskFormer<A> = Box<dyn Fn(&<A as App>::Command, Duration) -> Ask + Sync>;
@@ -57,8 +57,8 @@ pub(super) struct Former<A: App> {
 
 impl<A: App> UserApp<A> {
     pub(super) fn new(app: A, nodes: u8, spares: u8, replicas: u8) -> Self {
-        let (first, checks) = (Vec::new(), Vec::new());
-        let (placement, workload, reaction, former, service) = (None, None, None, None, None);
+        let (first, checks, services) = (Vec::new(), Vec::new(), Vec::new());
+        let (placement, workload, reaction, former) = (None, None, None, None);
         Self {
             app,
             nodes,
@@ -70,8 +70,17 @@ impl<A: App> UserApp<A> {
             reaction,
             former,
             checks,
-            service,
+            services,
         }
+    }
+
+    /// The services of one run.
+    pub(super) fn make_services(&self) -> AnyServices {
+        let mut services = AnyServices::default();
+        for (_, add) in &self.services {
+            add(&self.app, &mut services);
+        }
+        services
     }
 }
 
@@ -151,8 +160,8 @@ where
         self.former.as_ref().map(|former| (former.apps)())
     }
 
-    fn service(&self, _: &Same) -> Option<AnyService> {
-        self.service.as_ref().map(|make| make(&self.app))
+    fn services(&self, _: &Same) -> AnyServices {
+        self.make_services()
     }
 
     /// Judged by a sample of the workload.
