@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use peer_ring_sim::plan::{Plan, Swarm};
 use peer_ring_sim::queue::blocking::{self, Blocking};
 use peer_ring_sim::queue::{BUGS, Queues};
 use peer_ring_sim::run::swarm::{self, Options};
@@ -66,6 +67,15 @@ fn no_run_leaves_a_blocked_consumer_asleep() {
     let options = Options { seeds: 20, ..Options::default() };
     let report = swarm::run(&Blocking::default(), &options, |_| {});
     assert!(report.failures.is_empty(), "{:?}", report.failures);
+}
+
+#[test]
+fn a_schedule_of_blocked_consumers_names_its_subject_and_is_read_back() {
+    let subject = Blocking::default();
+    let plan = Plan::draw(&subject, 0, &Swarm::default());
+    let text = schedule::write(&subject, &schedule::Schedule { plan, found: None });
+    assert_eq!(schedule::app_of(&text).unwrap(), "blocking");
+    assert_eq!(schedule::write(&subject, &schedule::read(&subject, &text).unwrap()), text);
 }
 
 #[test]

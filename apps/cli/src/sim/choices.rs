@@ -21,6 +21,8 @@ pub(super) enum SimulatedApp {
     Pubsub,
     /// Queues.
     Queue,
+    /// Consumers that block until a queue has a message.
+    Blocking,
     /// The store through its Redis commands, with queues and limits, all at once.
     All,
 }

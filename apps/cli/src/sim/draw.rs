@@ -9,6 +9,7 @@ use peer_ring_sim::limiter::Limits;
 use peer_ring_sim::plan::Plan;
 use peer_ring_sim::pubsub::Hubs;
 use peer_ring_sim::queue::Queues;
+use peer_ring_sim::queue::blocking::Blocking;
 use peer_ring_sim::schedule::{self, Schedule};
 use peer_ring_sim::subject::Subject;
 
@@ -34,6 +35,7 @@ pub(super) fn draw(options: &DrawArgs) -> Result<Exit, CommandFailure> {
         SimulatedApp::Limiter => options.schedule(&Limits),
         SimulatedApp::Pubsub => options.schedule(&Hubs),
         SimulatedApp::Queue => options.schedule(&Queues),
+        SimulatedApp::Blocking => options.schedule(&Blocking::default()),
         SimulatedApp::All => options.schedule(&Product::default()),
     };
     match &options.out {

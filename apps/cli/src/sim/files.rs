@@ -9,6 +9,7 @@ use peer_ring_sim::all::Product;
 use peer_ring_sim::limiter::Limits;
 use peer_ring_sim::pubsub::Hubs;
 use peer_ring_sim::queue::Queues;
+use peer_ring_sim::queue::blocking::Blocking;
 use peer_ring_sim::run::{self, Watched};
 use peer_ring_sim::schedule::shrink;
 use peer_ring_sim::schedule::{self, Found, Schedule};
@@ -211,20 +212,23 @@ impl FileCommand {
         | Self::Diagram(DiagramArgs { file, .. })
         | Self::Explain(ExplainArgs { file })) = self;
         let (shown, store, product) = (file.display(), Store::default(), Product::default());
+        let blocking = Blocking::default();
         let text = std::fs::read_to_string(file).with_context(|| format!("reading {shown}"))?;
         match schedule::app_of(&text).with_context(|| shown.to_string()).or_exit(Exit::Data)? {
             app if app == store.name() => self.run_of(&store, file, &text),
             app if app == Limits.name() => self.run_of(&Limits, file, &text),
             app if app == Hubs.name() => self.run_of(&Hubs, file, &text),
             app if app == Queues.name() => self.run_of(&Queues, file, &text),
+            app if app == blocking.name() => self.run_of(&blocking, file, &text),
             app if app == product.name() => self.run_of(&product, file, &text),
             app => Err(anyhow::anyhow!(
-                "{shown} is a schedule for the app {app}, and this program knows {}, {}, {}, {} and {}; replay it \
-                 where that app is simulated",
+                "{shown} is a schedule for the app {app}, and this program knows {}, {}, {}, {}, {} and {}; replay \
+                 it where that app is simulated",
                 store.name(),
                 Limits.name(),
                 Hubs.name(),
                 Queues.name(),
+                blocking.name(),
                 product.name()
             ))
             .or_exit(Exit::Data),

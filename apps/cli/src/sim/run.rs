@@ -11,6 +11,7 @@ use peer_ring_sim::limiter::Limits;
 use peer_ring_sim::plan::Plan;
 use peer_ring_sim::pubsub::Hubs;
 use peer_ring_sim::queue::Queues;
+use peer_ring_sim::queue::blocking::Blocking;
 use peer_ring_sim::run::swarm::{self, Finding, Report};
 use peer_ring_sim::schedule::shrink;
 use peer_ring_sim::simulation::{Files, Found};
@@ -84,6 +85,7 @@ pub(super) fn run(swarm: &SwarmArgs) -> Result<Exit, CommandFailure> {
         SimulatedApp::Limiter => run_of(&Limits, swarm, |_| None),
         SimulatedApp::Pubsub => run_of(&Hubs, swarm, |_| None),
         SimulatedApp::Queue => run_of(&Queues, swarm, |_| None),
+        SimulatedApp::Blocking => run_of(&Blocking::default(), swarm, |_| None),
         SimulatedApp::All => run_of(&Product::default(), swarm, |it| Some(it.coverage())),
     }
 }
