@@ -1,10 +1,11 @@
 //! A node's configuration: one YAML file. Environment variables can override every field.
 //!
 //! The structs mirror the blocks of the file, and their fields are documented for operators.
-//! [`check`] validates what the types cannot. [`settings`] converts the configuration into the
+//! Each [`block`] checks itself, and [`check`] the rest. [`settings`] converts the configuration into the
 //! settings of the library crates. [`load`] and [`environment`] read the values. Apps add their own
 //! blocks, as [`sections`].
 
+pub mod block;
 pub mod check;
 pub mod data;
 pub mod discovery;
@@ -40,6 +41,7 @@ use peer_ring_core::handoff::transfer;
 use peer_ring_core::membership;
 use serde::{Deserialize, Serialize};
 
+use block::Block;
 use data::DataSection;
 use discovery::DiscoverySection;
 use flight::FlightSection;
@@ -139,6 +141,14 @@ pub struct ListenSection {
 pub struct StopSection {
     /// How long in-flight requests may take to finish.
     pub grace_ms: u64,
+}
+
+impl NodeConfig {
+    /// The blocks that have a file of their own.
+    pub(crate) fn blocks(&self) -> [&dyn Block; 7] {
+        let Self { ring, requests, fronts, data, log, traces, flight, .. } = self;
+        [ring, requests, fronts, data, log, traces, flight]
+    }
 }
 
 impl Default for NodeConfig {

@@ -21,16 +21,8 @@ mod routes;
 
 pub use routes::{LOG_LEVEL, RELOAD, SHOW, module};
 
-/// The fields and blocks that a reload applies, beside those of apps.
-const RELOADED: [&str; 7] = [
-    "data.memory_bytes_max",
-    "discovery.static.members",
-    "log.level",
-    "log.slow_ms",
-    "requests",
-    "traces.sample_every",
-    "transfers.bytes_per_second",
-];
+/// The fields that a reload applies, beside those that a block or a section lists.
+const RELOADED: [&str; 2] = ["discovery.static.members", "transfers.bytes_per_second"];
 
 /// Those that only found a cluster.
 const FOUNDING: [&str; 4] = ["namespaces", "ring.partitions", "ring.replicas", "ring.strategy"];
@@ -237,7 +229,9 @@ fn merge(in_force: &Loaded, wanted: &Loaded) -> anyhow::Result<(Loaded, Vec<Chan
 
 /// The dotted paths of all that a reload applies.
 fn reloaded(config: &NodeConfig) -> Vec<String> {
-    RELOADED.map(str::to_owned).into_iter().chain(config.sections.reloaded()).collect()
+    let of_blocks = config.blocks().into_iter().flat_map(|it| it.reloaded().iter().copied());
+    let of_node = RELOADED.into_iter().chain(of_blocks).map(str::to_owned);
+    of_node.chain(config.sections.reloaded()).collect()
 }
 
 /// The fields of a configuration, without its secrets.
@@ -321,6 +315,19 @@ mod tests {
         let fields = shown(&config);
         for block in reloaded(&config).iter().map(String::as_str).chain(FOUNDING) {
             assert!(fields.keys().any(|path| path.join(".").starts_with(block)), "{block}");
+        }
+    }
+
+    #[test]
+    fn the_manual_lists_all_that_a_reload_applies() {
+        let page = include_str!("../../../docs/configuration.md");
+        let list =
+            page.split_once("**A reload changes**").unwrap().1.split_once("That list").unwrap().0;
+        let listed: Vec<_> = list.split('`').skip(1).step_by(2).map(str::to_owned).collect();
+        let applied = reloaded(&fixture::defaults());
+        for path in shown(&loaded("discovery: {static: {members: []}}").config).keys() {
+            let field = path.join(".");
+            assert_eq!(Effect::of(&field, &applied), Effect::of(&field, &listed), "{field}");
         }
     }
 

@@ -218,12 +218,8 @@ fn launch_node(
     for app in &server.apps {
         builder = (app.add)(config, builder).or_exit(Exit::Config)?;
     }
-    if let Some(when_full) = config.data.when_full {
-        builder = builder.when_full(when_full.into());
-    }
-    let builder = builder.housekeeping(config.ring.housekeeping());
-    let launched = builder.handoff_timeout(config.ring.leave_timeout()).launch();
-    launched.map_err(|error| not_started(error, name.as_str()))
+    let builder = config.blocks().into_iter().fold(builder, |builder, it| it.build(builder));
+    builder.launch().map_err(|error| not_started(error, name.as_str()))
 }
 
 fn leave_timeout(config: &NodeConfig) -> Duration {

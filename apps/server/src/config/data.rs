@@ -2,7 +2,11 @@
 
 use std::path::PathBuf;
 
+use peer_ring::{AnyApp, Builder};
 use serde::{Deserialize, Serialize};
+
+use super::block::Block;
+use super::problem::ProblemCollector;
 
 /// When writes are synced to disk. A write is never acknowledged before the operating system has
 /// it, so it survives the end of the process.
@@ -45,6 +49,44 @@ pub struct DataSection {
     /// The memory that records may take. If unset, it follows from the memory of the machine or of the
     /// control group.
     pub memory_bytes_max: Option<u64>,
+}
+
+impl Block for DataSection {
+    fn check(&self, found: &mut ProblemCollector) {
+        if self.memory_bytes_max.is_some_and(|it| it <= self.cache_bytes_max.unwrap_or(0)) {
+            found
+                .add("data.memory_bytes_max", "it must be above 0, and above data.cache_bytes_max");
+        }
+        if self.cache_bytes_max.is_some() && self.directory.is_none() {
+            found.add("data.cache_bytes_max", "there is no data.directory to read values from");
+        }
+        match self.when_full {
+            Some(_) if self.directory.is_none() => {
+                found.add("data.when_full", "there is no data.directory to keep records in");
+            }
+            Some(WhenFullSetting::Memory) if self.cache_bytes_max.is_some() => {
+                found.add(
+                    "data.when_full",
+                    "with data.cache_bytes_max, a node cannot go on in memory",
+                );
+            }
+            Some(_) | None => {}
+        }
+        if self.durability.is_some() && self.directory.is_none() {
+            found.add("data.durability", "there is no data.directory to keep records in");
+        }
+    }
+
+    fn reloaded(&self) -> &'static [&'static str] {
+        &["data.memory_bytes_max"]
+    }
+
+    fn build(&self, builder: Builder<AnyApp>) -> Builder<AnyApp> {
+        match self.when_full {
+            Some(when_full) => builder.when_full(when_full.into()),
+            None => builder,
+        }
+    }
 }
 
 impl From<DurabilitySetting> for peer_ring::Durability {

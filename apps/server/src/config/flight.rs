@@ -4,7 +4,11 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use peer_ring::FlightSettings;
+use peer_ring::flight::BYTES_MIN;
 use serde::{Deserialize, Serialize};
+
+use super::block::Block;
+use super::problem::ProblemCollector;
 
 /// The flight recorder.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -36,6 +40,19 @@ impl FlightSection {
             tail_age_max,
             recordings_max,
         })
+    }
+}
+
+impl Block for FlightSection {
+    fn check(&self, found: &mut ProblemCollector) {
+        if self.bytes_max < BYTES_MIN {
+            let problem = format!("{} is less than {BYTES_MIN}", self.bytes_max);
+            found.add("flight.bytes_max", problem);
+        }
+        if self.tail_ms < 1_000 {
+            found.add("flight.tail_ms", format!("{} is less than 1000", self.tail_ms));
+        }
+        found.positive("flight.recordings_max", self.recordings_max);
     }
 }
 

@@ -5,8 +5,11 @@
 
 use std::net::SocketAddr;
 
-use peer_ring_fronts::{FrontConfig, HttpConfig, Limits, RedisConfig};
+use peer_ring_fronts::{BadLimit, FrontConfig, HttpConfig, Limits, RedisConfig};
 use serde::{Deserialize, Serialize};
+
+use super::block::Block;
+use super::problem::ProblemCollector;
 
 /// The client interfaces.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -64,6 +67,21 @@ impl FrontsSection {
             body_timeout_ms: self.http.body_timeout_ms,
         });
         FrontConfig { redis, http, limits: self.limits, grace_ms }
+    }
+}
+
+impl Block for FrontsSection {
+    fn check(&self, found: &mut ProblemCollector) {
+        let Self { limits, resp, http } = self;
+        if resp.idle_timeout_ms == Some(0) {
+            found.add("fronts.resp.idle_timeout_ms", "0 is not above 0; use null for never");
+        }
+        found.wait("fronts.http.head_timeout_ms", http.head_timeout_ms);
+        found.wait("fronts.http.body_timeout_ms", http.body_timeout_ms);
+        if let Err(BadLimit { name, given, least }) = limits.check() {
+            let problem = format!("{given} is too low, it must be at least {least}");
+            found.add(format!("fronts.limits.{name}"), problem);
+        }
     }
 }
 

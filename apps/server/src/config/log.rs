@@ -4,6 +4,9 @@ use serde::{Deserialize, Serialize};
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::LevelFilter;
 
+use super::block::Block;
+use super::problem::ProblemCollector;
+
 /// The variable that overrides the configured level. It holds a filter, such as
 /// `warn,peer_ring=debug`.
 pub const VARIABLE: &str = "PEER_RING_LOG";
@@ -86,6 +89,18 @@ fn with_our_levels(text: &str) -> String {
         part + alias.map_or(level, |(_, level)| level)
     });
     directives.collect::<Vec<_>>().join(",")
+}
+
+impl Block for LogSection {
+    fn check(&self, found: &mut ProblemCollector) {
+        if let Err(problem) = filter(&self.level) {
+            found.add("log.level", problem);
+        }
+    }
+
+    fn reloaded(&self) -> &'static [&'static str] {
+        &["log.level", "log.slow_ms"]
+    }
 }
 
 impl Default for LogSection {

@@ -2,6 +2,9 @@
 
 use std::fmt;
 
+/// The maximum of any configured wait.
+pub const WAIT_MS_MAX: u64 = 24 * 60 * 60 * 1_000;
+
 /// One problem in a configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigProblem {
@@ -42,3 +45,41 @@ impl fmt::Display for ConfigProblems {
 }
 
 impl std::error::Error for ConfigProblems {}
+
+/// The problems found so far.
+pub struct ProblemCollector(pub Vec<ConfigProblem>);
+
+impl ProblemCollector {
+    /// Adds a problem of the field with this dotted path.
+    pub fn add(&mut self, field: impl Into<String>, problem: impl Into<String>) {
+        self.0.push(ConfigProblem { field: field.into(), problem: problem.into() });
+    }
+
+    /// A wait must be above 0, and at most a day.
+    pub fn wait(&mut self, field: &str, millis: u64) {
+        if millis == 0 || millis > WAIT_MS_MAX {
+            self.add(field, format!("{millis} is not 1 to {WAIT_MS_MAX}"));
+        }
+    }
+
+    /// The number must be above 0.
+    pub fn positive(&mut self, field: &str, number: usize) {
+        if number == 0 {
+            self.add(field, "0 is not above 0");
+        }
+    }
+
+    /// The second field must be at least the first.
+    pub fn at_least(&mut self, (low, from): (&str, u64), (high, to): (&str, u64)) {
+        if to < from {
+            self.add(high, format!("{to} is not at least {low}, {from}"));
+        }
+    }
+
+    /// The second field must be more than the first.
+    pub fn more_than(&mut self, (low, from): (&str, u64), (high, to): (&str, u64)) {
+        if to <= from {
+            self.add(high, format!("{to} is not more than {low}, {from}"));
+        }
+    }
+}

@@ -7,6 +7,9 @@ use std::time::Duration;
 use peer_ring_core::{coordinator, millis};
 use serde::{Deserialize, Serialize};
 
+use super::block::Block;
+use super::problem::ProblemCollector;
+
 /// Limits on requests.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
@@ -34,6 +37,22 @@ impl RequestsSection {
             hedge_after_min: Duration::from_millis(self.hedge_after_min_ms),
             hedge_after_max: Duration::from_millis(self.hedge_after_max_ms),
         }
+    }
+}
+
+impl Block for RequestsSection {
+    fn check(&self, found: &mut ProblemCollector) {
+        found.wait("requests.timeout_ms", self.timeout_ms);
+        found.positive("requests.inflight_max", self.inflight_max);
+        found.positive("requests.inflight_bytes_max", self.inflight_bytes_max);
+        found.at_least(
+            ("requests.hedge_after_min_ms", self.hedge_after_min_ms),
+            ("requests.hedge_after_max_ms", self.hedge_after_max_ms),
+        );
+    }
+
+    fn reloaded(&self) -> &'static [&'static str] {
+        &["requests"]
     }
 }
 

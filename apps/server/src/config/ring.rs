@@ -4,12 +4,20 @@
 
 use std::time::Duration;
 
-use peer_ring::{ChangeSettings, Housekeeping};
+use peer_ring::{AnyApp, Builder, ChangeSettings, Housekeeping};
+use peer_ring_core::key::Partitions;
 use peer_ring_core::millis;
+use peer_ring_core::quorum::REPLICAS_MAX;
 use peer_ring_core::reconfiguration::policy::ChangeMode;
 use peer_ring_core::reconfiguration::reconfigurator;
 use peer_ring_core::ring::Strategy;
 use serde::{Deserialize, Serialize};
+
+use super::block::Block;
+use super::problem::{ProblemCollector, WAIT_MS_MAX};
+
+/// The maximum delay before a down member is evicted: a year.
+const EVICT_AFTER_MS_MAX: u64 = 365 * WAIT_MS_MAX;
 
 /// How the key space is divided.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -81,6 +89,46 @@ impl RingSection {
     #[must_use]
     pub fn leave_timeout(&self) -> Duration {
         Duration::from_millis(self.leave_timeout_ms)
+    }
+
+    fn check_partitions(&self, found: &mut ProblemCollector) {
+        let (count, max) = (self.partitions, Partitions::MAX);
+        let takes_any = self.strategy.takes_any_number_of_partitions();
+        match Partitions::any(count) {
+            Some(partitions) if takes_any || partitions.is_power_of_two() => {}
+            Some(_) | None if takes_any => {
+                found.add("ring.partitions", format!("{count} is not 1 to {max}"));
+            }
+            Some(_) | None => {
+                let problem = format!("{count} is not a power of two from 1 to {max}");
+                found.add("ring.partitions", problem);
+            }
+        }
+    }
+}
+
+impl Block for RingSection {
+    fn check(&self, found: &mut ProblemCollector) {
+        self.check_partitions(found);
+        if self.bootstrap_expect == Some(0) {
+            found.add("ring.bootstrap_expect", "0 is not above 0");
+        }
+        if self.settle_delay_ms > WAIT_MS_MAX {
+            found.wait("ring.settle_delay_ms", self.settle_delay_ms);
+        }
+        if self.evict_after_ms > EVICT_AFTER_MS_MAX {
+            let problem = format!("{} is not 0 to {EVICT_AFTER_MS_MAX}", self.evict_after_ms);
+            found.add("ring.evict_after_ms", problem);
+        }
+        found.wait("ring.patience_ms", self.patience_ms);
+        found.wait("ring.leave_timeout_ms", self.leave_timeout_ms);
+        if self.replicas == 0 || self.replicas > REPLICAS_MAX {
+            found.add("ring.replicas", format!("{} is not 1 to {REPLICAS_MAX}", self.replicas));
+        }
+    }
+
+    fn build(&self, builder: Builder<AnyApp>) -> Builder<AnyApp> {
+        builder.housekeeping(self.housekeeping()).handoff_timeout(self.leave_timeout())
     }
 }
 

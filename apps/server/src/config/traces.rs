@@ -5,6 +5,9 @@ use std::num::NonZeroU32;
 use peer_ring::{AnyApp, Handle};
 use serde::{Deserialize, Serialize};
 
+use super::block::Block;
+use super::problem::ProblemCollector;
+
 /// Which requests are traced, and where their traces go.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
@@ -13,6 +16,18 @@ pub struct TracesSection {
     pub sample_every: Option<NonZeroU32>,
     /// The URL of an OpenTelemetry collector.
     pub otlp: Option<String>,
+}
+
+impl Block for TracesSection {
+    fn check(&self, found: &mut ProblemCollector) {
+        if let Some(problem) = self.problem() {
+            found.add("traces.otlp", problem);
+        }
+    }
+
+    fn reloaded(&self) -> &'static [&'static str] {
+        &["traces.sample_every"]
+    }
 }
 
 #[cfg(feature = "otlp")]
