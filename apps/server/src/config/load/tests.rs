@@ -188,9 +188,9 @@ fn what_a_source_cannot_work_with_is_named_with_what_to_do() {
 }
 
 #[test]
-fn the_blocks_of_the_readme_are_right() {
-    let readme = include_str!("../../../../../docs/discovery.md");
-    let lines = readme.lines().skip_while(|line| !line.starts_with("discovery: ")).skip(1);
+fn the_blocks_of_the_page_on_discovery_are_right() {
+    let page = include_str!("../../../../../docs/discovery.md");
+    let lines = page.lines().skip_while(|line| !line.starts_with("discovery: ")).skip(1);
     let blocks: Vec<_> = lines.take_while(|line| line.starts_with("  ")).collect();
     assert_eq!(blocks.len(), 6, "{blocks:?}");
     for block in blocks {
