@@ -1,4 +1,4 @@
-"""Measures the exchange, backups and the collection of tombstones, on three processes with a million keys.
+"""Measures the exchange, backups and the collection of tombstones, on three processes with a million keys, under `quorum`.
 
 It needs redis-cli, and takes about ten minutes."""
 
@@ -10,11 +10,12 @@ from collections.abc import Callable
 
 from cluster import Node, cluster_of, say
 from measure import cpu_s, output, resident_bytes
-from servers import http
+from servers import consistency, http
 
 KEYS = 1_000_000
 VALUE = "v" * 100
-SETTINGS = {"fronts": {"resp": {"allow_flush": True}}}
+# An agreed namespace ignores a request's `n`, so no copy would be missing.
+SETTINGS = {"fronts": {"resp": {"allow_flush": True}}} | consistency("quorum")
 
 
 def total(nodes: list[Node], metric: str) -> int:

@@ -1,4 +1,4 @@
-"""The CPU time of a quorum write on three processes: plain, and with TLS everywhere and a user. It takes about three minutes."""
+"""The CPU time of a write on three processes: plain, and with TLS everywhere and a user. It takes about three minutes."""
 
 import pathlib
 import tempfile
