@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
 
-use peer_ring_testkit::ports::{free_address, free_port};
+use peer_ring_testkit::ports::{free, free_address, free_port};
 use peer_ring_testkit::process::Process;
 use peer_ring_testkit::{PATIENCE, until};
 
@@ -108,6 +108,23 @@ fn dev_serves_the_app_and_names_no_store() {
     assert_eq!(client.ask("POST", "/v1/counters/ask", ADD).pair(), (200, "1"));
     assert_eq!(client.get("/dashboard").status, 200);
     assert_eq!(client.get("/v1/kv/default/a").status, 404);
+}
+
+#[test]
+fn the_commands_of_an_operator_and_a_sidecar_need_no_store() {
+    let (http, peers, beside) = (free(3), free(3), free_port());
+    let words = format!("dev --http-port {http} --peer-port {peers}");
+    let dev = Process::start(server().args(words.split(' ')));
+    until("it is up", PATIENCE, || dev.said().contains("Ctrl-C"));
+    for command in ["wait --replicated", "repair", "ring", "transfers", "config show"] {
+        let (code, said) = run(&format!("{command} --address 127.0.0.1:{http}"));
+        assert_eq!(code, Some(0), "{command}: {said}");
+    }
+    let words = format!("sidecar --cluster dev --member 127.0.0.1:{peers} --http {beside}");
+    let _sidecar = Process::start(server().args(words.split(' ')));
+    let mut client = Http::new(format!("127.0.0.1:{beside}"));
+    until("the sidecar is ready", PATIENCE, || client.get("/readyz").status == 200);
+    assert_eq!(client.ask("POST", "/v1/counters/ask", ADD).pair(), (200, "1"));
 }
 
 #[test]

@@ -91,6 +91,25 @@ fn a_redis_command_is_served_with_the_store_and_without() {
 }
 
 #[test]
+fn a_redis_command_needs_its_rights_with_the_store_and_without() {
+    for server in [server(), server().store()] {
+        let mut place = Place::new();
+        place.resp = Some(free_address());
+        let file = place.folder.path().join("users");
+        let [ann, bob] = ["token-a", "token-b"].map(|it| PasswordHash::of(it.as_bytes()));
+        let text = format!("ann {ann} read:shop write:default\nbob {bob} write:shop\n");
+        std::fs::write(&file, text).unwrap();
+        let more = format!("{STEP}users: {{file: {file:?}}}");
+        let node = place.start(server.redis("shop", Sell), &more);
+        let mut redis = Redis::to(node.resp().unwrap());
+        assert!(redis.ask("SELL").starts_with("-NOAUTH"));
+        assert_eq!(redis.ask("AUTH ann token-a"), "+OK");
+        assert!(redis.ask("SELL").starts_with("-NOPERM"));
+        assert_eq!([redis.ask("AUTH bob token-b"), redis.ask("SELL")], ["+OK", ":1"]);
+    }
+}
+
+#[test]
 fn the_limiter_serves_without_the_store() {
     let mut place = Place::new();
     place.resp = Some(free_address());
