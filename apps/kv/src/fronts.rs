@@ -26,9 +26,9 @@ use thiserror::Error;
 
 #[doc(inline)]
 pub use peer_ring_fronts::{
-    BadLimit, Deferred, FrontConfig, FrontSecurity, HttpConfig, KeyspaceEvents, Limits, Module,
-    Pushes, RedisCommand, RedisConfig, Replies, Requester, Serving, Subscriber, Tracking,
-    TrackingMode,
+    BadLimit, Deferred, FrontConfig, FrontOptions, FrontSecurity, HttpConfig, KeyspaceEvents,
+    Limits, Module, Pushes, RedisCommand, RedisConfig, Replies, Requester, Serving, Subscriber,
+    Tracking, TrackingMode,
 };
 
 use crate::admin::NamespaceAdmin;
@@ -90,17 +90,31 @@ pub async fn serve_with(
     security: FrontSecurity,
     modules: Vec<Module>,
 ) -> Result<Serving, FrontError> {
-    config.limits.check()?;
-    let namespace = config.redis.as_ref().map(|redis| find(&handle, &redis.namespace));
+    serve_with_options(handle, config.into(), security, modules).await
+}
+
+/// Like [`serve_with`], with the settings that a [`FrontConfig`] lacks.
+///
+/// # Errors
+/// As [`serve`].
+pub async fn serve_with_options(
+    handle: Handle<Kv>,
+    options: FrontOptions,
+    security: FrontSecurity,
+    modules: Vec<Module>,
+) -> Result<Serving, FrontError> {
+    let settings = &options.settings;
+    settings.limits.check()?;
+    let namespace = options.redis.as_ref().map(|_| find(&handle, &settings.resp.namespace));
     let namespace = namespace.transpose()?;
     let namespace = namespace.unwrap_or_default();
-    let store = resp::StoreFront::new(&config, &namespace, handle.app().namespaces());
+    let store = resp::StoreFront::new(&settings.resp, &namespace, handle.app().namespaces());
     let app = AppFronts {
-        routes: http::routes(&handle, &config),
+        routes: http::routes(&handle, settings),
         commands: resp::commands(namespace),
         serve_redis: resp::acceptor(store, handle.clone()),
     };
-    let serving = serve_app(handle.clone(), &config, &security, modules, app).await;
+    let serving = serve_app(handle.clone(), &options, &security, modules, app).await;
     let serving = serving.map_err(front_error)?;
     let (admin, stopping) = (NamespaceAdmin::new(handle.clone()), handle.stopping());
     handle.spawn(move || async move {

@@ -41,7 +41,7 @@ mod target;
 use std::sync::Arc;
 
 use peer_ring::Handle;
-use peer_ring_fronts::FrontConfig;
+use peer_ring_fronts::FrontSettings;
 use peer_ring_fronts::budget::Budget;
 use peer_ring_fronts::http::{AppPaths, AppRoutes};
 use peer_ring_fronts::metrics::Metrics;
@@ -57,15 +57,15 @@ const PATHS: AppPaths = AppPaths {
 };
 
 /// The routes of `handle`'s node.
-pub(crate) fn routes(handle: &Handle<Kv>, config: &FrontConfig) -> AppRoutes {
+pub(crate) fn routes(handle: &Handle<Kv>, settings: &FrontSettings) -> AppRoutes {
     let metrics = Arc::new(Metrics::new("http", routes::counted()));
     let api = routes::Api {
         handle: handle.clone(),
         client: KvClient::new(handle.clone()),
-        limits: config.limits,
-        body_timeout: config.body_timeout(),
+        limits: settings.limits,
+        body_timeout: settings.http.body_timeout(),
         metrics: Arc::clone(&metrics),
-        budget: Budget::new(config.limits.memory_bytes_max),
+        budget: Budget::new(settings.limits.memory_bytes_max),
     };
     let admin = namespaces::router(NamespaceAdmin::new(handle.clone()));
     AppRoutes { routes: routes::router(api), admin, paths: PATHS, metrics }

@@ -39,13 +39,13 @@ use std::net::{Ipv4Addr, SocketAddr};
 use peer_ring::LinkSettings;
 use peer_ring_core::handoff::transfer;
 use peer_ring_core::membership;
+use peer_ring_fronts::FrontSettings;
 use serde::{Deserialize, Serialize};
 
 use block::Block;
 use data::DataSection;
 use discovery::DiscoverySection;
 use flight::FlightSection;
-use fronts::FrontsSection;
 use log::LogSection;
 use parts::Parts;
 use requests::RequestsSection;
@@ -82,7 +82,7 @@ pub struct NodeConfig {
     /// Links to peers.
     pub links: LinkSettings,
     /// The client interfaces.
-    pub fronts: FrontsSection,
+    pub fronts: FrontSettings,
     /// Certificates, and the ports that use them.
     pub tls: TlsSection,
     /// Who may use the node.
@@ -165,7 +165,7 @@ impl Default for NodeConfig {
             requests: RequestsSection::default(),
             membership: membership::Settings::default(),
             links: LinkSettings::default(),
-            fronts: FrontsSection::default(),
+            fronts: FrontSettings::default(),
             tls: TlsSection::default(),
             users: UsersSection::default(),
             stop: StopSection::default(),

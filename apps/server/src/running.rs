@@ -76,7 +76,7 @@ impl RunningServer {
         config.traces.export(&node.handle());
         let live = Arc::new(LiveConfig::new(node.handle(), loaded, loader, members));
         let apps = server.apps.iter().map(|app| (app.handle)(&node)).collect();
-        let body_timeout = Duration::from_millis(config.fronts.http.body_timeout_ms);
+        let body_timeout = config.fronts.http.body_timeout();
         let handles =
             Handles { apps, sections: live.sections(), threads: config.shards(), body_timeout };
         let (mut services, handle) = (Vec::new(), node.handle());

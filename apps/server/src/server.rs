@@ -10,7 +10,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use peer_ring::{AnyApp, App, Builder, Handle, Node};
 use peer_ring_core::id::check_name;
-use peer_ring_fronts::{FrontConfig, FrontSecurity, Module, RedisCommand, ServeError, Serving};
+use peer_ring_fronts::{FrontOptions, FrontSecurity, Module, RedisCommand, ServeError, Serving};
 
 use crate::config::section::Section;
 use crate::config::{NodeConfig, tree};
@@ -74,7 +74,7 @@ type Start = Arc<dyn Fn(&mut Starting<'_>) -> anyhow::Result<()> + Send + Sync>;
 
 /// Opens the fronts.
 pub(crate) type Serve =
-    fn(Starting<'_>, FrontConfig, FrontSecurity) -> BoxFuture<'static, anyhow::Result<Serving>>;
+    fn(Starting<'_>, FrontOptions, FrontSecurity) -> BoxFuture<'static, anyhow::Result<Serving>>;
 
 /// A node that runs, and whose fronts are not open yet.
 pub(crate) struct Starting<'a> {
@@ -283,10 +283,10 @@ impl Starting<'_> {
 
 fn serve_modules(
     Starting { node, modules, .. }: Starting<'_>,
-    config: FrontConfig,
+    options: FrontOptions,
     security: FrontSecurity,
 ) -> BoxFuture<'static, anyhow::Result<Serving>> {
-    let serving = peer_ring_fronts::serve(node, config, security, modules);
+    let serving = peer_ring_fronts::serve(node, options, security, modules);
     let explain = |error| match error {
         ServeError::Listen { field, address, source } => cannot_listen(field, &address, source),
         other => anyhow!("fronts: {other}"),

@@ -6,7 +6,7 @@ pub mod namespaces;
 use anyhow::anyhow;
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use peer_ring_kv::fronts::{FrontConfig, FrontError, FrontSecurity, Serving, serve_with};
+use peer_ring_kv::fronts::{FrontError, FrontOptions, FrontSecurity, Serving, serve_with_options};
 use peer_ring_kv::{Kv, long_key};
 
 use crate::config::NodeConfig;
@@ -42,10 +42,11 @@ pub fn assume_namespace(config: &mut NodeConfig) {
 
 fn serve(
     starting: Starting<'_>,
-    config: FrontConfig,
+    options: FrontOptions,
     security: FrontSecurity,
 ) -> BoxFuture<'static, anyhow::Result<Serving>> {
-    let serving = serve_with((*starting.handle()).clone(), config, security, starting.modules);
+    let serving =
+        serve_with_options((*starting.handle()).clone(), options, security, starting.modules);
     let explain = |error| match error {
         FrontError::Listen { field, address, source } => cannot_listen(field, &address, source),
         error @ (FrontError::Namespace(_) | FrontError::Limit(_)) => anyhow!("fronts: {error}"),

@@ -33,18 +33,6 @@ impl FrontConfig {
     pub fn grace(&self) -> Duration {
         Duration::from_millis(self.grace_ms)
     }
-
-    /// The settings of HTTP, which also apply to a port for admin operations.
-    pub(crate) fn http_or_default(&self) -> HttpConfig {
-        self.http.clone().unwrap_or_default()
-    }
-
-    /// How long a client may take to send the body of a request.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn body_timeout(&self) -> Duration {
-        Duration::from_millis(self.http_or_default().body_timeout_ms)
-    }
 }
 
 /// The Redis front.

@@ -35,11 +35,11 @@ pub use error::HttpError;
 pub use guard::Requester;
 
 use crate::closing;
-use crate::config::FrontConfig;
 use crate::listener::Accepted;
 use crate::metrics::Metrics;
 use crate::module::Module;
 use crate::node::Node;
+use crate::options::FrontOptions;
 use crate::security::FrontSecurity;
 use guard::{ClientAddress, Guard};
 
@@ -75,7 +75,7 @@ pub(crate) struct HttpFront {
 #[derive(Clone, Copy)]
 pub(crate) struct Shared<'a> {
     pub node: &'a Arc<dyn Node>,
-    pub config: &'a FrontConfig,
+    pub options: &'a FrontOptions,
     pub security: &'a FrontSecurity,
     pub app: &'a AppRoutes,
 }
@@ -115,7 +115,7 @@ impl HttpFront {
 
     /// The front for the gRPC services of a module.
     pub(crate) fn for_grpc(shared: Shared<'_>, module: &'static str, services: Router) -> Self {
-        let Shared { config, security, app, .. } = shared;
+        let Shared { options, security, app, .. } = shared;
         let guard = Guard { modules: vec![(String::new(), module)], ..shared.guard() };
         Self {
             paths: app.paths,
@@ -126,13 +126,13 @@ impl HttpFront {
             modules: Vec::new(),
             tls: security.http_tls.clone().map(FrontTls::for_http2),
             metrics: Arc::new(Metrics::new("grpc", Vec::new())),
-            head_timeout: Duration::from_millis(config.http_or_default().head_timeout_ms),
-            grace: config.grace(),
+            head_timeout: options.settings.http.head_timeout(),
+            grace: options.grace,
         }
     }
 
     fn new(shared: Shared<'_>, guard: Guard, routes: Router, metrics: Arc<Metrics>) -> Self {
-        let Shared { node, config, security, app } = shared;
+        let Shared { node, options, security, app } = shared;
         let router = routes
             .merge(app.admin.clone())
             .route("/", get(async || Redirect::temporary("dashboard")))
@@ -146,8 +146,8 @@ impl HttpFront {
             is_http2: false,
             tls: security.http_tls.clone(),
             metrics,
-            head_timeout: Duration::from_millis(config.http_or_default().head_timeout_ms),
-            grace: config.grace(),
+            head_timeout: options.settings.http.head_timeout(),
+            grace: options.grace,
         }
     }
 
@@ -238,7 +238,7 @@ impl Shared<'_> {
             operate_at: None,
             node_id: self.node.id().to_string(),
             node: Arc::clone(self.node),
-            body_timeout: self.config.body_timeout(),
+            body_timeout: self.options.settings.http.body_timeout(),
             paths: self.app.paths,
             modules: Vec::new(),
         }

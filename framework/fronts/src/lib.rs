@@ -53,6 +53,8 @@ mod module;
 #[cfg(feature = "server")]
 mod node;
 #[cfg(feature = "server")]
+mod options;
+#[cfg(feature = "server")]
 #[doc(hidden)]
 pub mod redis;
 #[cfg(feature = "server")]
@@ -78,6 +80,7 @@ pub use {
     config::{FrontConfig, HttpConfig, RedisConfig},
     http::{HttpError, Requester},
     module::Module,
+    options::{FrontOptions, FrontSettings, HttpSettings, RespSettings},
     redis::command::{Deferred, RedisCommand},
     redis::events::KeyspaceEvents,
     redis::pushes::{Pushes, Subscriber},

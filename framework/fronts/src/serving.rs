@@ -9,13 +9,13 @@ use peer_ring::{App, Handle, Usage};
 use thiserror::Error;
 use tokio::sync::{Semaphore, watch};
 
-use crate::config::FrontConfig;
 use crate::http::{self, AppRoutes, HttpFront};
 use crate::limits::BadLimit;
 use crate::listener::{Accepted, Listener};
 use crate::metrics::{Metrics, MetricsExport};
 use crate::module::Module;
 use crate::node::Node;
+use crate::options::FrontOptions;
 use crate::redis::front::{self as redis, AppCommands, RedisFront};
 use crate::redis::module_session;
 use crate::security::FrontSecurity;
@@ -78,48 +78,48 @@ pub struct AppFronts {
 /// [`ServeError`] names the configuration field that caused the error.
 pub async fn serve<A: App + Sync>(
     handle: Handle<A>,
-    config: FrontConfig,
+    options: impl Into<FrontOptions>,
     security: FrontSecurity,
     modules: Vec<Module>,
 ) -> Result<Serving, ServeError> {
     let node: Arc<dyn Node> = Arc::new(handle);
     let app = AppFronts::none(Arc::clone(&node));
-    start(node, &config, &security, modules, app).await
+    start(node, &options.into(), &security, modules, app).await
 }
 
 /// Like [`serve`], with the app's own routes and commands.
 #[doc(hidden)]
 pub async fn serve_app<A: App + Sync>(
     handle: Handle<A>,
-    config: &FrontConfig,
+    options: &FrontOptions,
     security: &FrontSecurity,
     modules: Vec<Module>,
     app: AppFronts,
 ) -> Result<Serving, ServeError> {
-    start(Arc::new(handle), config, security, modules, app).await
+    start(Arc::new(handle), options, security, modules, app).await
 }
 
 async fn start(
     node: Arc<dyn Node>,
-    config: &FrontConfig,
+    options: &FrontOptions,
     security: &FrontSecurity,
     modules: Vec<Module>,
     AppFronts { routes, commands, serve_redis }: AppFronts,
 ) -> Result<Serving, ServeError> {
-    config.limits.check()?;
-    let redis_socket = match &config.redis {
-        Some(redis) => Some(bind("redis.listen", &redis.listen).await?),
+    options.settings.limits.check()?;
+    let redis_socket = match &options.redis {
+        Some(listen) => Some(bind("redis.listen", listen).await?),
         None => None,
     };
-    let http_socket = match &config.http {
-        Some(http) => Some(bind("http.listen", &http.listen).await?),
+    let http_socket = match &options.http {
+        Some(listen) => Some(bind("http.listen", listen).await?),
         None => None,
     };
     let operate_socket = match &security.operate_listen {
         Some(listen) => Some(bind("operate_listen", listen).await?),
         None => None,
     };
-    let shared = http::Shared { node: &node, config, security, app: &routes };
+    let shared = http::Shared { node: &node, options, security, app: &routes };
     let mut grpc_fronts = Vec::new();
     for module in &modules {
         if let Some((listen, services)) = &module.grpc {
@@ -127,7 +127,8 @@ async fn start(
             grpc_fronts.push((bind("grpc", listen).await?.0, front));
         }
     }
-    let (mut serving, connections_max) = (Serving::new(config), config.limits.connections_max);
+    let (mut serving, connections_max) =
+        (Serving::new(options), options.settings.limits.connections_max);
     for (socket, front) in grpc_fronts {
         serving.serve_http(&node, socket, front, [connections_max, 0]);
     }
@@ -138,7 +139,7 @@ async fn start(
     }
     if let Some((socket, address)) = redis_socket {
         let of_modules = modules.iter().map(|it| (it.name, &it.redis[..], it.pushes.as_ref()));
-        let front = Arc::new(RedisFront::new(config, security, address, commands, of_modules));
+        let front = Arc::new(RedisFront::new(options, security, address, commands, of_modules));
         front.watch_for_suspensions();
         let (metrics, limit) = (Arc::clone(&front.metrics), (redis::FULL, [connections_max, 0]));
         serving.listen(&node, socket, metrics, limit, move |accepted| {
@@ -213,7 +214,7 @@ impl Serving {
         let _ = tokio::time::timeout(self.grace, drained).await;
     }
 
-    fn new(config: &FrontConfig) -> Self {
+    fn new(options: &FrontOptions) -> Self {
         Self {
             modules: Vec::new(),
             redis: None,
@@ -222,8 +223,8 @@ impl Serving {
             stop: watch::channel(false).0,
             permits: Vec::new(),
             metrics: Vec::new(),
-            stall_timeout: config.limits.stall_timeout(),
-            grace: config.grace(),
+            stall_timeout: options.settings.limits.stall_timeout(),
+            grace: options.grace,
         }
     }
 

@@ -1,6 +1,6 @@
 //! What the store's sessions share, besides the state of the Redis front itself.
 
-use peer_ring_fronts::FrontConfig;
+use peer_ring_fronts::RespSettings;
 use peer_ring_fronts::redis::front::AppCommands;
 use peer_ring_kv_core::resp::scripts::Scripts;
 use peer_ring_kv_core::resp::terms::NamespaceTerms;
@@ -21,13 +21,13 @@ pub(crate) struct StoreFront {
 impl StoreFront {
     /// That of a front of `namespace`.
     pub(crate) fn new(
-        config: &FrontConfig,
+        settings: &RespSettings,
         namespace: &Namespace,
         namespaces: &Namespaces,
     ) -> Self {
         Self {
             terms: NamespaceTerms::of(namespace, namespaces),
-            allows_flush: config.redis.as_ref().is_some_and(|redis| redis.allow_flush),
+            allows_flush: settings.allow_flush,
             pace: Pace::new(),
             scripts: Scripts::default(),
         }

@@ -85,7 +85,7 @@ fn settings(
     memory_bytes_max: Option<u64>,
 ) -> [(&'static str, Cow<'static, str>); 16] {
     let limits = &front.limits;
-    let idle_s = front.idle_timeout.map_or(0, |timeout| timeout.as_secs().max(1));
+    let idle_s = front.settings.idle_timeout().map_or(0, |timeout| timeout.as_secs().max(1));
     let keepalive_s = peer_ring_fronts::listener::KEEPALIVE_AFTER.as_secs();
     [
         ("appendonly", "no".into()),

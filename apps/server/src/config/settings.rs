@@ -10,7 +10,7 @@ use peer_ring_core::key::Partitions;
 use peer_ring_core::reconfiguration::reconfigurator;
 use peer_ring_core::ring::Strategy;
 use peer_ring_discovery::Source;
-use peer_ring_fronts::FrontConfig;
+use peer_ring_fronts::FrontOptions;
 use tokio::sync::watch;
 
 use super::check::THREADS_MAX;
@@ -22,7 +22,7 @@ pub struct LibrarySettings {
     /// The node.
     pub node: peer_ring::Config,
     /// Its fronts.
-    pub fronts: FrontConfig,
+    pub fronts: FrontOptions,
 }
 
 impl NodeConfig {
@@ -31,8 +31,11 @@ impl NodeConfig {
     /// # Errors
     /// The configuration was not validated and is invalid.
     pub fn settings(&self) -> anyhow::Result<LibrarySettings> {
-        let Self { listen, stop, .. } = self;
-        let fronts = self.fronts.settings(listen.resp, listen.http, stop.grace_ms);
+        let mut fronts = FrontOptions::default();
+        fronts.redis = self.listen.resp.map(|it| it.to_string());
+        fronts.http = self.listen.http.map(|it| it.to_string());
+        fronts.grace = Duration::from_millis(self.stop.grace_ms);
+        fronts.settings = self.fronts.clone();
         Ok(LibrarySettings { node: self.node_settings()?, fronts })
     }
 
@@ -170,7 +173,7 @@ mod tests {
         expected.members.clone_from(&settings.node.members);
         expected.changes.bootstrap_expect = Some(1);
         assert_eq!(format!("{:?}", settings.node), format!("{expected:?}"));
-        let FrontConfig { limits, grace_ms, .. } = FrontConfig::default();
-        assert_eq!((settings.fronts.limits, settings.fronts.grace_ms), (limits, grace_ms));
+        let (given, default) = (settings.fronts, FrontOptions::default());
+        assert_eq!((given.settings, given.grace), (default.settings, default.grace));
     }
 }

@@ -14,10 +14,10 @@ use super::pushes::Pushes;
 use super::suspension::SuspensionDetector;
 use crate::budget::Budget;
 use crate::class::Class;
-use crate::config::FrontConfig;
 use crate::limits::Limits;
 use crate::metrics::Metrics;
 use crate::namespace::Namespace;
+use crate::options::{FrontOptions, RespSettings};
 use crate::resp::spec::CommandSpec;
 use crate::security::FrontSecurity;
 
@@ -38,7 +38,7 @@ pub struct RedisFront {
     pub pushes: Option<(&'static str, Arc<dyn Pushes>)>,
     pub limits: Limits,
     pub users: Watched<Users>,
-    pub idle_timeout: Option<Duration>,
+    pub settings: RespSettings,
     pub address: SocketAddr,
     pub metrics: Arc<Metrics>,
     pub clients: Clients,
@@ -70,7 +70,7 @@ pub type ModuleParts<'a> = (&'static str, &'a [Arc<dyn RedisCommand>], Option<&'
 impl RedisFront {
     /// A front that listens at `address`.
     pub fn new<'a>(
-        config: &FrontConfig,
+        options: &FrontOptions,
         security: &FrontSecurity,
         address: SocketAddr,
         AppCommands { namespace, specs }: AppCommands,
@@ -88,7 +88,6 @@ impl RedisFront {
         let counted = |spec: &CommandSpec| (spec.name, spec.class);
         let of_modules = modules.iter().map(|it| counted(&it.spec));
         let all = specs.iter().map(counted).chain([("unknown", Class::Local)]).chain(of_modules);
-        let idle_timeout_ms = config.redis.as_ref().and_then(|redis| redis.idle_timeout_ms);
         Self {
             metrics: Arc::new(Metrics::new("redis", all.collect())),
             clients: Clients::new(specs.iter().map(|spec| spec.name).collect()),
@@ -97,14 +96,14 @@ impl RedisFront {
             commands: specs,
             modules,
             pushes,
-            limits: config.limits,
+            limits: options.settings.limits,
             users: security.users.clone(),
-            idle_timeout: idle_timeout_ms.map(Duration::from_millis),
+            settings: options.settings.resp.clone(),
             address,
             errors: Errors::default(),
             tls: security.redis_tls.clone(),
-            grace: config.grace(),
-            budget: Budget::new(config.limits.memory_bytes_max),
+            grace: options.grace,
+            budget: Budget::new(options.settings.limits.memory_bytes_max),
             suspensions: Arc::new(SuspensionDetector::new()),
         }
     }

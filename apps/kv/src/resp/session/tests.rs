@@ -18,7 +18,9 @@ use peer_ring_core::key::Partitions;
 use peer_ring_core::record::Version;
 use peer_ring_fronts::redis::front::RedisFront;
 use peer_ring_fronts::resp::refusal::write_protocol_error;
-use peer_ring_fronts::{FrontConfig, FrontSecurity, Limits, RedisCommand, RedisConfig};
+use peer_ring_fronts::{
+    FrontConfig, FrontOptions, FrontSecurity, Limits, RedisCommand, RedisConfig,
+};
 
 use super::super::request::{Limits as ProtocolLimits, ProtocolError, RequestParser};
 use super::*;
@@ -86,12 +88,12 @@ impl World {
     ) -> Self {
         let address = SocketAddr::from(([127, 0, 0, 1], 6379));
         let config = FrontConfig { redis: Some(config), limits, ..FrontConfig::default() };
-        let namespace = Namespace::default();
+        let (options, namespace) = (FrontOptions::from(config), Namespace::default());
         let namespaces = crate::Namespaces::new([(namespace.clone(), settings)].into());
-        let store = Arc::new(StoreFront::new(&config, &namespace, &namespaces));
+        let store = Arc::new(StoreFront::new(&options.settings.resp, &namespace, &namespaces));
         let (security, commands) = (FrontSecurity::default(), crate::resp::commands(namespace));
         let front =
-            RedisFront::new(&config, &security, address, commands, [("shop", module, None)]);
+            RedisFront::new(&options, &security, address, commands, [("shop", module, None)]);
         let client = front.clients.enter(address, address);
         let node = Fake { asked: Vec::new(), partitions: Partitions::new(4), has_old_wire: true };
         Self {

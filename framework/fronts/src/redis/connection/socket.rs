@@ -97,12 +97,14 @@ impl<S: Session> Connection<S> {
     }
 
     pub(super) fn is_watched(&self) -> bool {
-        self.stalled_since.is_some() || self.ends_at.is_some() || self.front.idle_timeout.is_some()
+        self.stalled_since.is_some()
+            || self.ends_at.is_some()
+            || self.front.settings.idle_timeout().is_some()
     }
 
     pub(super) fn watch_pause(&self) -> Duration {
         let stall = self.front.limits.stall_timeout();
-        let shortest = self.front.idle_timeout.map_or(stall, |idle| idle.min(stall));
+        let shortest = self.front.settings.idle_timeout().map_or(stall, |idle| idle.min(stall));
         (shortest / 4).clamp(Duration::from_millis(10), Duration::from_secs(10))
     }
 
@@ -119,7 +121,8 @@ impl<S: Session> Connection<S> {
         }
         let idle_timeout = self
             .front
-            .idle_timeout
+            .settings
+            .idle_timeout()
             .filter(|_| self.session.is_idle() && !self.session.state().pushes.is_subscribed);
         if idle_timeout.is_some_and(|timeout| is_past(self.heard_at, timeout)) {
             return Err(CloseReason::Dropped("it exceeded the idle timeout"));
