@@ -170,6 +170,7 @@ impl LiveConfig {
         let (merged, changes) = merge(&state.in_force, wanted)?;
         let members = merged.config.members()?;
         self.node.reconfigure(&wanted.config.settings()?.node)?;
+        self.node.set_options(merged.config.options());
         logging::set_filter(&filter);
         self.sections.send_replace(merged.config.sections.clone());
         if let Some(list) = &state.members {

@@ -218,8 +218,10 @@ fn launch_node(
     for app in &server.apps {
         builder = (app.add)(config, builder).or_exit(Exit::Config)?;
     }
-    let builder = config.blocks().into_iter().fold(builder, |builder, it| it.build(builder));
-    builder.launch().map_err(|error| not_started(error, name.as_str()))
+    if let Some(when_full) = config.data.when_full {
+        builder = builder.when_full(when_full.into());
+    }
+    builder.options(config.options()).launch().map_err(|error| not_started(error, name.as_str()))
 }
 
 fn leave_timeout(config: &NodeConfig) -> Duration {

@@ -150,6 +150,7 @@ pub mod membership;
 mod memory;
 #[doc(hidden)]
 pub mod millis;
+pub mod options;
 #[doc(hidden)]
 pub mod panic;
 #[doc(hidden)]

@@ -8,6 +8,7 @@ use smallvec::SmallVec;
 use crate::actor::Instant;
 use crate::clocks::TickOffset;
 use crate::id::{NodeId, Seat};
+use crate::options::Options;
 use crate::reconfiguration::witness::Trust;
 use crate::ring::Ring;
 
@@ -40,6 +41,7 @@ pub struct Health {
     round_trips: Vec<(Seat, RoundTrip)>,
     has_old_wire: bool,
     trust: Trust,
+    options: Options,
 }
 
 /// How long a peer has lately taken to answer a probe.
@@ -166,6 +168,16 @@ impl Health {
 
     pub(crate) fn trust(&self) -> &Trust {
         &self.trust
+    }
+
+    pub(crate) fn with_options(self, options: Options) -> Self {
+        Self { options, ..self }
+    }
+
+    /// This node's options, as they are in force.
+    #[must_use]
+    pub fn options(&self) -> &Options {
+        &self.options
     }
 
     /// The state of the peer on `seat`; down when it is not known.

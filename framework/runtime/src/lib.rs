@@ -93,6 +93,7 @@ pub use peer_ring_core::failure::Failure;
 pub use peer_ring_core::id::{NodeId, NodeName, Seat};
 pub use peer_ring_core::key::Key;
 pub use peer_ring_core::membership::{Fact, Sighting};
+pub use peer_ring_core::options::Options;
 pub use peer_ring_core::reconfiguration::policy::{HeldBack, Housekeeping};
 pub use peer_ring_core::ring::{Member, Placement, Placing};
 pub use peer_ring_core::service::Service;

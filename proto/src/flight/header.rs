@@ -22,7 +22,7 @@ use crate::version::WireVersion;
 ///
 /// Actors of another build may decide differently, so a replay by another build is of little use
 /// anyway.
-pub const VERSION: u32 = 14;
+pub const VERSION: u32 = 15;
 
 const MAGIC: &[u8; 16] = b"peer-ring flight";
 const WHAT: &str = "the header";
@@ -65,7 +65,7 @@ impl RecordingHeader {
             membership: membership::Settings::default(),
             ring: reconfigurator::Settings::default(),
             policy: policy::Settings::default(),
-            housekeeping: Default::default(),
+            options: Default::default(),
             is_ephemeral: false,
             hears_of_deletions: false,
             wire: WireVersion::NEWEST.number(),

@@ -58,6 +58,7 @@ mod kind {
     pub(super) const WRITTEN: u8 = 28;
     pub(super) const SUSPECT: u8 = 29;
     pub(super) const ACCEPT_SUSPECTS: u8 = 30;
+    pub(super) const OPTIONS: u8 = 31;
 }
 
 /// An input that can be recorded.
@@ -128,6 +129,10 @@ impl Recorded for ControlIn {
                 put_u64(into, *number);
             }
             Self::Unkept(is_unkept) => into.extend([kind::UNKEPT, (*is_unkept).into()]),
+            Self::Options(options) => {
+                into.push(kind::OPTIONS);
+                put_bytes(into, &options.to_bytes());
+            }
             Self::Disk(disk) => {
                 into.push(kind::DISK);
                 put_capacity(into, *disk);
@@ -404,6 +409,7 @@ fn take_control(cursor: &mut Cursor, kind: u8) -> Result<ControlIn, FlightError>
             ControlIn::Order { caller, order: order::take(cursor)? }
         }
         kind::KEPT => ControlIn::Persisted(cursor.u64("number")?),
+        kind::OPTIONS => ControlIn::Options(settings::take_options(cursor)?),
         kind::DISK => ControlIn::Disk(take_capacity(cursor)?),
         kind::UNKEPT => ControlIn::Unkept(cursor.flag("disk")?),
         _ => return cursor.wrong("kind"),

@@ -8,6 +8,7 @@ use peer_ring_core::handoff::transfer;
 use peer_ring_core::id::ClusterId;
 use peer_ring_core::identity::PersistedIdentity;
 use peer_ring_core::key::Partitions;
+use peer_ring_core::options::Options;
 use peer_ring_core::reconfiguration::paxos::State;
 use peer_ring_core::reconfiguration::policy::ChangeMode;
 use peer_ring_core::reconfiguration::{policy, reconfigurator};
@@ -36,13 +37,8 @@ pub(super) fn put_control(into: &mut Vec<u8>, settings: &ControlSettings) {
     put_definitions(into, definitions);
     put_bytes(into, &Vec::from_iter(declared_counts.iter().copied()));
     put_policy(into, policy);
-    let it = settings.housekeeping;
-    let flags =
-        [it.holds_back, it.replaces_at_once, it.collects_without_absent, it.recovers_by_itself];
-    into.extend(flags.map(u8::from));
-    into.extend(
-        [it.hands_off_for_good, settings.is_ephemeral, settings.hears_of_deletions].map(u8::from),
-    );
+    put_bytes(into, &settings.options.to_bytes());
+    into.extend([settings.is_ephemeral, settings.hears_of_deletions].map(u8::from));
     put_u32(into, *wire);
     into.push(*shards);
     let who = PersistedIdentity { id: me.id, vote: me.vote };
@@ -62,12 +58,8 @@ pub(super) fn take_control(cursor: &mut Cursor) -> Result<ControlSettings, Fligh
     let definitions = take_definitions(cursor)?;
     let declared_counts = cursor.bytes("replica counts")?.into_iter().collect();
     let policy = take_policy(cursor)?;
-    let (mut housekeeping, mut flag) =
-        (policy::Housekeeping::default(), || cursor.flag("housekeeping"));
-    (housekeeping.holds_back, housekeeping.replaces_at_once) = (flag()?, flag()?);
-    (housekeeping.collects_without_absent, housekeeping.recovers_by_itself) = (flag()?, flag()?);
-    housekeeping.hands_off_for_good = flag()?;
-    let (is_ephemeral, hears_of_deletions) = (flag()?, flag()?);
+    let options = take_options(cursor)?;
+    let (is_ephemeral, hears_of_deletions) = (cursor.flag("node")?, cursor.flag("node")?);
     let wire = cursor.u32("newest wire")?;
     let shards = cursor.u8("shards")?;
     if shards == 0 || shards == u8::MAX {
@@ -83,13 +75,17 @@ pub(super) fn take_control(cursor: &mut Cursor) -> Result<ControlSettings, Fligh
         definitions,
         declared_counts,
         policy,
-        housekeeping,
+        options,
         is_ephemeral,
         hears_of_deletions,
         wire,
         shards,
         kept,
     })
+}
+
+pub(super) fn take_options(cursor: &mut Cursor) -> Result<Options, FlightError> {
+    Options::from_bytes(&cursor.bytes("options")?).map_or_else(|| cursor.wrong("options"), Ok)
 }
 
 pub(super) fn put_definitions(into: &mut Vec<u8>, definitions: &Definitions) {

@@ -161,14 +161,15 @@ fn control_settings() -> impl Strategy<Value = ControlSettings> {
             };
             let founding = ClusterId(founding.into());
             let bit = |at: u32| bytes >> at & 1 == 1;
-            let mut housekeeping = policy::Housekeeping::default();
+            let mut options = peer_ring_core::options::Options::default();
+            let housekeeping = &mut options.housekeeping;
             housekeeping.holds_back = bit(1);
             housekeeping.replaces_at_once = bit(2);
             housekeeping.collects_without_absent = bit(3);
             housekeeping.recovers_by_itself = bit(4);
             housekeeping.hands_off_for_good = bit(5);
             ControlSettings {
-                housekeeping,
+                options,
                 is_ephemeral: bit(6),
                 hears_of_deletions: bit(7),
                 me,

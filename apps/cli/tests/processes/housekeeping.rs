@@ -73,6 +73,25 @@ fn a_change_that_does_not_fit_is_made_only_by_force() {
 }
 
 #[test]
+fn a_reload_lets_an_eviction_pass_that_is_held_back() {
+    let ring = "ring: {settle_delay_ms: 100, evict_after_ms: 500, hold_back: true}\n";
+    let mut cluster = Growing::new(ring);
+    (0..3).for_each(|at| cluster.launch(at));
+    cluster.wait_replicated();
+    cluster.kill(2);
+    until("it is held back", PATIENCE, || {
+        at(&cluster, 0, &["status"]).1.contains("eviction of n3")
+    });
+    for node in 0..2 {
+        let file = std::fs::read_to_string(cluster.config(node)).unwrap();
+        std::fs::write(cluster.config(node), file.replace("hold_back: true", "hold_back: false"))
+            .unwrap();
+        assert_eq!(at(&cluster, node, &["config", "reload"]).0, Some(0));
+    }
+    until("n3 is evicted", PATIENCE, || cluster.metric(0, "peer_ring_ring_members") == Some(2));
+}
+
+#[test]
 fn the_automatic_handoff_ends_at_the_timeout_for_leaving() {
     let mut cluster = Growing::new("ring: {settle_delay_ms: 100}\n");
     (0..3).for_each(|at| cluster.launch(at));

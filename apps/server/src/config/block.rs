@@ -1,6 +1,6 @@
 //! What a block that all servers have declares beside its fields and their defaults.
 
-use peer_ring::{AnyApp, Builder};
+use peer_ring::Options;
 
 use super::problem::ProblemCollector;
 
@@ -14,8 +14,6 @@ pub trait Block {
         &[]
     }
 
-    /// Gives the node the settings that `peer_ring::Config` lacks. That type is released, and takes no new field.
-    fn build(&self, builder: Builder<AnyApp>) -> Builder<AnyApp> {
-        builder
-    }
+    /// Sets the node's options from the block, at the start and after a reload.
+    fn apply(&self, _options: &mut Options) {}
 }

@@ -2,7 +2,6 @@
 
 use std::path::PathBuf;
 
-use peer_ring::{AnyApp, Builder};
 use serde::{Deserialize, Serialize};
 
 use super::block::Block;
@@ -79,13 +78,6 @@ impl Block for DataSection {
 
     fn reloaded(&self) -> &'static [&'static str] {
         &["data.memory_bytes_max"]
-    }
-
-    fn build(&self, builder: Builder<AnyApp>) -> Builder<AnyApp> {
-        match self.when_full {
-            Some(when_full) => builder.when_full(when_full.into()),
-            None => builder,
-        }
     }
 }
 

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use peer_ring::{AnyApp, Builder, ChangeSettings, Housekeeping};
+use peer_ring::{ChangeSettings, Options};
 use peer_ring_core::key::Partitions;
 use peer_ring_core::millis;
 use peer_ring_core::quorum::REPLICAS_MAX;
@@ -69,16 +69,6 @@ impl RingSection {
         }
     }
 
-    /// What is done about members that are down.
-    #[must_use]
-    pub fn housekeeping(&self) -> Housekeeping {
-        let mut it = Housekeeping::default();
-        (it.holds_back, it.replaces_at_once) = (self.hold_back, self.replace_at_once);
-        it.collects_without_absent = self.collect_without_absent;
-        it.hands_off_for_good = self.leave_on_stop.is_none();
-        it
-    }
-
     /// The timeout for the handoff at shutdown, if that handoff is asked for.
     #[must_use]
     pub fn leave_on_stop(&self) -> Option<Duration> {
@@ -127,8 +117,16 @@ impl Block for RingSection {
         }
     }
 
-    fn build(&self, builder: Builder<AnyApp>) -> Builder<AnyApp> {
-        builder.housekeeping(self.housekeeping()).handoff_timeout(self.leave_timeout())
+    fn reloaded(&self) -> &'static [&'static str] {
+        &["ring.hold_back", "ring.replace_at_once", "ring.collect_without_absent"]
+    }
+
+    fn apply(&self, options: &mut Options) {
+        let it = &mut options.housekeeping;
+        (it.holds_back, it.replaces_at_once) = (self.hold_back, self.replace_at_once);
+        it.collects_without_absent = self.collect_without_absent;
+        it.hands_off_for_good = self.leave_on_stop.is_none();
+        options.handoff_timeout = self.leave_timeout();
     }
 }
 
@@ -138,7 +136,7 @@ impl Default for RingSection {
             reconfigurator::Settings::default();
         let ChangeSettings { bootstrap_expect, mode, settle_delay, evict_after, patience } =
             ChangeSettings::default();
-        let housekeeping = Housekeeping::default();
+        let Options { housekeeping, handoff_timeout, .. } = Options::default();
         Self {
             strategy,
             partitions: partitions.count(),
@@ -152,7 +150,7 @@ impl Default for RingSection {
             replace_at_once: housekeeping.replaces_at_once,
             collect_without_absent: housekeeping.collects_without_absent,
             leave_on_stop: None,
-            leave_timeout_ms: 600_000,
+            leave_timeout_ms: millis::of(handoff_timeout),
         }
     }
 }
@@ -164,7 +162,9 @@ mod tests {
     #[test]
     fn defaults_are_those_of_the_crates() {
         assert_eq!(RingSection::default().changes(), ChangeSettings::default());
-        assert_eq!(RingSection::default().housekeeping(), Housekeeping::default());
+        let mut options = Options::default();
+        RingSection::default().apply(&mut options);
+        assert_eq!(options, Options::default());
     }
 
     #[test]

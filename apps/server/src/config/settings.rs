@@ -5,7 +5,7 @@ use std::thread::available_parallelism;
 use std::time::Duration;
 
 use anyhow::Context;
-use peer_ring::{NodeName, Sighting};
+use peer_ring::{NodeName, Options, Sighting};
 use peer_ring_core::key::Partitions;
 use peer_ring_core::reconfiguration::reconfigurator;
 use peer_ring_core::ring::Strategy;
@@ -37,6 +37,13 @@ impl NodeConfig {
         fronts.grace = Duration::from_millis(self.stop.grace_ms);
         fronts.settings = self.fronts.clone();
         Ok(LibrarySettings { node: self.node_settings()?, fronts })
+    }
+
+    /// The settings of the node that its `Config` lacks.
+    pub(crate) fn options(&self) -> Options {
+        let mut options = Options::default();
+        self.blocks().iter().for_each(|block| block.apply(&mut options));
+        options
     }
 
     fn node_settings(&self) -> anyhow::Result<peer_ring::Config> {

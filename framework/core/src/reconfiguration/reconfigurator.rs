@@ -31,13 +31,14 @@ pub use message::{Counters, In, NoRing, Out, Settings};
 use crate::actor::{Actor, Instant, Now, Outbox};
 use crate::id::{ClusterId, Epoch, NodeId, NodeName, PartitionId, Seat};
 use crate::membership::Fact;
+use crate::options::Options;
 use crate::peer::Body;
 use crate::reconfiguration::node_status::{
     Capacity, NodeStatus, Progress, Report, Stranded, Wants,
 };
 use crate::reconfiguration::paxos::{self, Progress as Proposed, Proposer, Voter};
 use crate::reconfiguration::policy::{
-    self, Change, History, Housekeeping, OrderRefused, Past, PeerStatuses, Plan,
+    self, Change, History, OrderRefused, Past, PeerStatuses, Plan,
 };
 use crate::reconfiguration::witness::{Reading, Witness};
 use crate::replica::ReplicaCounts;
@@ -63,7 +64,7 @@ pub struct Reconfigurator {
     /// The replica counts that agreed namespaces without a definition may have.
     declared_counts: BTreeSet<u8>,
     settings: policy::Settings,
-    housekeeping: Housekeeping,
+    options: Options,
     /// Whether discovery loses a node only when it is deleted, and the members that it has lost.
     hears_of_deletions: bool,
     deleted: BTreeSet<Seat>,
@@ -126,7 +127,7 @@ impl Reconfigurator {
     pub fn new(settings: ControlSettings) -> Self {
         let ControlSettings { mut me, founding, ring, agreed, definitions, policy, .. } = settings;
         let ControlSettings { declared_counts, wire, shards, mut kept, .. } = settings;
-        let ControlSettings { housekeeping, is_ephemeral, hears_of_deletions, .. } = settings;
+        let ControlSettings { options, is_ephemeral, hears_of_deletions, .. } = settings;
         kept.ring = kept.ring.map(|kept| ring.adopt(&kept));
         let (seat, count) = (me.seat(), kept.ledger.count);
         me.vote = kept.vote(me.vote);
@@ -147,7 +148,7 @@ impl Reconfigurator {
             definitions,
             declared_counts,
             settings: policy,
-            housekeeping,
+            options,
             hears_of_deletions,
             deleted: BTreeSet::new(),
             review: None,
@@ -466,6 +467,7 @@ impl Actor for Reconfigurator {
             In::Finalize { caller } => self.finalize(now, caller, out),
             In::AcceptSuspects { caller, epoch } => self.accept_suspects(now, caller, epoch, out),
             In::Persisted(number) => self.kept(now, number, out),
+            In::Options(options) => (self.options, self.review) = (options, None),
             In::Disk(disk) => self.known.own_mut().disk = disk,
             In::Unkept(is_unkept) => {
                 self.known.own_mut().is_unkept = is_unkept;

@@ -8,6 +8,7 @@ use crate::clocks::ClockBounds;
 use crate::id::{CallerId, ClusterId, Epoch, NodeId, NodeName, RequestId, Seat};
 use crate::key::Partitions;
 use crate::membership::{self, Fact, Membership};
+use crate::options::Options;
 use crate::peer::{Body, Message, Refusal, Request, Response};
 use crate::reconfiguration::node_status::{Capacity, Report};
 use crate::reconfiguration::paxos;
@@ -75,6 +76,8 @@ pub enum ControlIn {
     Unkept(bool),
     /// How much of its disk this node uses.
     Disk(Capacity),
+    /// The options in force from now on.
+    Options(Options),
 }
 
 /// The outputs of a node's control actor.
@@ -150,8 +153,8 @@ pub struct ControlSettings {
     pub declared_counts: BTreeSet<u8>,
     /// When the ring changes.
     pub policy: policy::Settings,
-    /// What is done about members that are down.
-    pub housekeeping: policy::Housekeeping,
+    /// The options at the start.
+    pub options: Options,
     /// Whether the node has no data directory.
     pub is_ephemeral: bool,
     /// Whether its source of discovery loses a node only when that is deleted.
@@ -184,6 +187,8 @@ pub struct Control {
     has_old_wire: bool,
     /// What the shards were told about their disk.
     trust: Trust,
+    /// The options that the shards were told.
+    options: Options,
     from_membership: Outbox<membership::Out>,
     from_reconfigurator: Outbox<reconfigurator::Out>,
 }
@@ -199,6 +204,7 @@ impl Control {
             told: None,
             has_old_wire: false,
             trust: Trust::default(),
+            options: settings.options.clone(),
             reconfigurator: Reconfigurator::new(settings),
             view: View::default(),
             from_membership: Outbox::new(),
@@ -223,13 +229,10 @@ impl Control {
     /// The last [`ControlOut::View`].
     #[must_use]
     pub fn view_of_shards(&self) -> View {
-        let health = || Health::clone(&self.view.health).with_trust(self.trust.clone());
-        let health = match self.has_old_wire {
-            true => Arc::new(health().with_old_wire()),
-            false if self.trust != Trust::default() => Arc::new(health()),
-            false => Arc::clone(&self.view.health),
-        };
-        View { ring: self.told.clone(), health }
+        let health = Health::clone(&self.view.health).with_trust(self.trust.clone());
+        let health = health.with_options(self.options.clone());
+        let health = if self.has_old_wire { health.with_old_wire() } else { health };
+        View { ring: self.told.clone(), health: Arc::new(health) }
     }
 
     /// The reconfigurator, with the members' statuses and the decisions made.
@@ -347,6 +350,10 @@ impl Control {
             self.trust = Trust { verdict, doubts: self.reconfigurator.doubts().clone() };
             has_changed = true;
         }
+        if self.options != *self.reconfigurator.options() {
+            self.options.clone_from(self.reconfigurator.options());
+            has_changed = true;
+        }
         if has_changed {
             out.push(ControlOut::View(self.view_of_shards()));
         }
@@ -445,6 +452,9 @@ impl Actor for Control {
             }
             ControlIn::Persisted(number) => {
                 self.tell_reconfigurator(now, reconfigurator::In::Persisted(number))
+            }
+            ControlIn::Options(options) => {
+                self.tell_reconfigurator(now, reconfigurator::In::Options(options));
             }
             ControlIn::Disk(disk) => self.tell_reconfigurator(now, reconfigurator::In::Disk(disk)),
             ControlIn::Unkept(is_unkept) => {

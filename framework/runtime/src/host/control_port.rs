@@ -226,6 +226,7 @@ impl NodePort<Control> for ControlPort {
             | ControlIn::Finalize { .. }
             | ControlIn::AcceptSuspects { .. } => "an operator's order",
             ControlIn::Persisted(_) => "a persistence confirmation",
+            ControlIn::Options(_) => "new options",
             ControlIn::Disk(_) => "the size of the data directory",
             ControlIn::Unkept(_) => "a disk failure or recovery",
         }

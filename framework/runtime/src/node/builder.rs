@@ -4,11 +4,12 @@ use std::any::Any;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use actix_rt::{Arbiter, ArbiterHandle};
 use axum::Router;
 use peer_ring_core::app::{App, Apps, DuplicateApp};
+use peer_ring_core::options::Options;
 use peer_ring_core::reconfiguration::policy::Housekeeping;
 use peer_ring_core::service::{Service, Start};
 use peer_ring_discovery::{Source, Static};
@@ -19,16 +20,13 @@ use crate::config::{Config, ConfigError};
 use crate::data::{DataError, WhenFull};
 use crate::handle::{Handle, HandleState};
 use crate::links::{self, ErasedTransport, Grpc, Listener, Transport};
-use crate::node::start::{NodeParts, PersistentState, Upkeep};
+use crate::node::start::{Extras, NodeParts, PersistentState};
 use crate::node::stop::NodeFailure;
 use crate::node::{AnyApp, Node, system};
 use crate::operating::metrics::NodeMetrics;
 use crate::operating::stopping::Departure;
 use crate::operating::tuning::Tuning;
 use crate::service::OnEvent;
-
-/// See [`Builder::handoff_timeout`].
-const HANDOFF_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Why a node does not start.
 #[derive(Debug, Error)]
@@ -73,8 +71,7 @@ pub struct Builder<A> {
     others: Vec<Box<dyn Any + Send + Sync>>,
     duplicate: Option<DuplicateApp>,
     when_full: Option<WhenFull>,
-    housekeeping: Housekeeping,
-    handoff_timeout: Duration,
+    options: Options,
     app: A,
 }
 
@@ -95,8 +92,7 @@ impl Node {
             others: Vec::new(),
             duplicate: None,
             when_full: None,
-            housekeeping: Housekeeping::default(),
-            handoff_timeout: HANDOFF_TIMEOUT,
+            options: Options::default(),
             app: NoApp,
         }
     }
@@ -118,7 +114,7 @@ impl Builder<NoApp> {
     }
 
     fn with_first<A>(self, app: A) -> Builder<A> {
-        let Self { config, source, transport, apps, others, when_full, housekeeping, .. } = self;
+        let Self { config, source, transport, apps, others, when_full, options, .. } = self;
         Builder {
             config,
             source,
@@ -129,8 +125,7 @@ impl Builder<NoApp> {
             others,
             duplicate: self.duplicate,
             when_full,
-            housekeeping,
-            handoff_timeout: self.handoff_timeout,
+            options,
             app,
         }
     }
@@ -155,14 +150,14 @@ impl<A> Builder<A> {
     /// What the cluster does by itself about members that are down, and what this node does when it is stopped.
     #[must_use]
     pub fn housekeeping(mut self, housekeeping: Housekeeping) -> Self {
-        self.housekeeping = housekeeping;
+        self.options.housekeeping = housekeeping;
         self
     }
 
-    /// How long a node that [stops for good](Node::hand_over) may take to hand off. The default is ten minutes.
+    /// The settings that [`Config`] lacks. They replace an earlier [`Builder::housekeeping`].
     #[must_use]
-    pub fn handoff_timeout(mut self, timeout: Duration) -> Self {
-        self.handoff_timeout = timeout;
+    pub fn options(mut self, options: Options) -> Self {
+        self.options = options;
         self
     }
 
@@ -257,8 +252,11 @@ impl<A: App + Sync> Builder<A> {
             let problem = "a node that keeps values on disk only cannot go on in memory".to_owned();
             return Err(ConfigError { field: "when_full", problem }.into());
         }
-        if let Some(name) =
-            self.apps.agreed_namespaces().first().filter(|_| self.housekeeping.recovers_by_itself)
+        if let Some(name) = self
+            .apps
+            .agreed_namespaces()
+            .first()
+            .filter(|_| self.options.housekeeping.recovers_by_itself)
         {
             let problem = format!(
                 "an automatic recovery could fork the agreed namespace {name}; see App::agreed_namespaces"
@@ -279,12 +277,10 @@ impl<A: App + Sync> Builder<A> {
         }
         let memory = PersistentState::recall(&config, self.when_full)?;
         let (settings, apps, carrier) = (config.clone(), self.apps, Grpc(self.transport));
-        let upkeep = Upkeep {
-            housekeeping: self.housekeeping,
-            hears_of_deletions: source.knows_of_deletions(),
-        };
-        let departure = Departure::of(&config, self.housekeeping, self.handoff_timeout, &source);
-        let start = move || NodeParts::start(&settings, upkeep, memory, apps, carrier, listens_at);
+        let departure = Departure::of(&config, &self.options, &source);
+        let extras =
+            Extras { options: self.options, hears_of_deletions: source.knows_of_deletions() };
+        let start = move || NodeParts::start(&settings, extras, memory, apps, carrier, listens_at);
         let parts = system::start_in_one(start)??;
         let mut node = parts.into_node(&config, self.app, self.others, listens_at);
         node.departure = departure;

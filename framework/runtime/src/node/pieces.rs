@@ -87,7 +87,7 @@ impl Config {
             definitions: apps.definitions(),
             declared_counts: apps.declared_counts(),
             policy: self.policy(),
-            housekeeping: Default::default(),
+            options: Default::default(),
             is_ephemeral: self.data.is_none(),
             hears_of_deletions: false,
             wire: Protocols::up_to(self.links.wire_max).max,

@@ -8,8 +8,8 @@ use actix_rt::Arbiter;
 use peer_ring_core::app::Apps;
 use peer_ring_core::id::{ActorId, ClusterId, NodeId, NodeName};
 use peer_ring_core::identity::{Identity, PersistedIdentity};
+use peer_ring_core::options::Options;
 use peer_ring_core::reconfiguration::paxos;
-use peer_ring_core::reconfiguration::policy::Housekeeping;
 use peer_ring_core::view::View;
 use peer_ring_core::wiring::{Control, ControlIn, Shard, ShardIn};
 use peer_ring_storage::{DiskWriter, StorageError, StorageStatus, WriteQueue, WriterReport};
@@ -120,10 +120,9 @@ fn draw_id() -> NodeId {
     NodeId(rand::rng().random_range(1..=u64::MAX))
 }
 
-/// What a node does about members that are down.
-#[derive(Clone, Copy)]
-pub(crate) struct Upkeep {
-    pub housekeeping: Housekeeping,
+/// What a node starts with beside its `Config`.
+pub(crate) struct Extras {
+    pub options: Options,
     /// Whether its discovery tells when a node is deleted.
     pub hears_of_deletions: bool,
 }
@@ -162,7 +161,7 @@ impl NodeParts {
     /// Starts the parts. They are idle until discovery reports something.
     pub fn start(
         config: &Config,
-        upkeep: Upkeep,
+        extras: Extras,
         mut memory: PersistentState,
         apps: Apps,
         carrier: Grpc,
@@ -174,8 +173,8 @@ impl NodeParts {
         let (who, past) = (memory.who, std::mem::take(&mut memory.past));
         let founding = ClusterId(rand::rng().random_range(1..=u64::MAX));
         let mut settings = config.control(who, founding, memory.state.clone(), listens_at, &apps);
-        settings.housekeeping = upkeep.housekeeping;
-        settings.hears_of_deletions = upkeep.hears_of_deletions;
+        settings.options = extras.options;
+        settings.hears_of_deletions = extras.hears_of_deletions;
         let shelves = settings.shelves();
         let (stored, given_up) = match memory.stored.take() {
             Some(Ok(stored)) => (Some(stored), None),

@@ -6,8 +6,9 @@ use std::time::{Duration, Instant};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
 use peer_ring_core::app::App;
+use peer_ring_core::options::Options;
 use peer_ring_core::reconfiguration::node_status::Wants;
-use peer_ring_core::reconfiguration::policy::{HeldBack, Housekeeping, Stuck};
+use peer_ring_core::reconfiguration::policy::{HeldBack, Stuck};
 use peer_ring_core::wiring::Control;
 use peer_ring_discovery::Source;
 
@@ -31,21 +32,16 @@ pub(crate) enum Departure {
 }
 
 impl Departure {
-    pub fn of(
-        config: &Config,
-        housekeeping: Housekeeping,
-        timeout: Duration,
-        source: &dyn Source,
-    ) -> Option<Self> {
+    pub fn of(config: &Config, options: &Options, source: &dyn Source) -> Option<Self> {
         let is_for_good = match config.data {
             None => std::future::ready(true).boxed(),
             Some(_) => source.is_removed(),
         };
-        let may = !config.is_sidecar && housekeeping.hands_off_for_good;
+        let may = !config.is_sidecar && options.housekeeping.hands_off_for_good;
         config
             .leave_on_stop
             .map(Self::Configured)
-            .or(may.then(|| Self::IfForGood(is_for_good.shared(), timeout)))
+            .or(may.then(|| Self::IfForGood(is_for_good.shared(), options.handoff_timeout)))
     }
 }
 

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use peer_ring_core::app::App;
 use peer_ring_core::coordinator;
-use peer_ring_core::wiring::ShardIn;
+use peer_ring_core::options::Options;
+use peer_ring_core::wiring::{ControlIn, ShardIn};
 
 use crate::config::{Config, ConfigError};
 use crate::handle::{Handle, HandleState};
@@ -47,6 +48,11 @@ impl<A: App> Handle<A> {
             self.shared.tune(&before, tuning);
         });
         Ok(())
+    }
+
+    /// Replaces the [options](crate::Builder::options) of the running node. How it stops stays as it was at its start.
+    pub fn set_options(&self, options: Options) {
+        self.shared.control.do_send(Inputs(vec![ControlIn::Options(options)]));
     }
 
     /// The node's present limit on the memory of its records.

@@ -83,7 +83,7 @@ impl World {
             has_data && !node.was_told_to_leave && node.told_to_leave_as != Some(member.id)
         };
         let evicted = before.members().iter().filter(goes).filter(is_evicted);
-        let may_shrink = self.nodes.iter().any(|it| !it.housekeeping.holds_back);
+        let may_shrink = self.nodes.iter().any(|it| !it.options.housekeeping.holds_back);
         moves::check_eviction(before, ring, &Vec::from_iter(evicted.map(Member::seat)), may_shrink)
     }
 }

@@ -118,7 +118,7 @@ impl World {
 
     /// Sets what the nodes do about members that are down, from their next start on.
     pub fn set_housekeeping(&mut self, housekeeping: Housekeeping) {
-        self.nodes.iter_mut().for_each(|node| node.housekeeping = housekeeping);
+        self.nodes.iter_mut().for_each(|node| node.options.housekeeping = housekeeping);
     }
 
     /// Sets the memory limit of a node to nothing, or lifts it.

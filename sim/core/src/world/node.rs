@@ -10,6 +10,7 @@ use peer_ring_core::clocks::ClockBounds;
 use peer_ring_core::id::{ActorId, ClusterId, Epoch, NodeId, NodeName, Seat};
 use peer_ring_core::identity::{Identity, PersistedIdentity};
 use peer_ring_core::key::Partitions;
+use peer_ring_core::options::Options;
 use peer_ring_core::reconfiguration::{paxos, policy};
 use peer_ring_core::ring::{Definitions, Member, Ring};
 use peer_ring_core::view::View;
@@ -66,7 +67,7 @@ pub struct Node {
     /// When the node last ran the previous release, if it no longer does.
     pub former_until: Option<Time>,
     /// What it does about members that are down, from its next start on.
-    pub(super) housekeeping: policy::Housekeeping,
+    pub(super) options: Options,
     /// Which versions of the wire it speaks from its next start on.
     pub wire: Protocols,
     /// The disk, if any. It survives restarts.
@@ -157,7 +158,7 @@ impl Node {
             full_until: None,
             resumed_at: None,
             recovering_at: Time::ZERO,
-            housekeeping: policy::Housekeeping::default(),
+            options: Options::default(),
             wire,
             disk,
             life: None,
@@ -296,7 +297,7 @@ impl Node {
                 bytes_per_second,
                 ..cluster.policy.clone()
             },
-            housekeeping: self.housekeeping,
+            options: self.options.clone(),
             is_ephemeral: cluster.disk.is_none(),
             hears_of_deletions: cluster.discovery.source == Source::Kubernetes,
             wire: self.wire.max,

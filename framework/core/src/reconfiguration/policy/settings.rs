@@ -29,7 +29,7 @@ pub struct Settings {
 }
 
 /// What a cluster does by itself about members that are down, beyond [`Settings`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Housekeeping {
     /// Whether a change of members [waits](super::HeldBack) if it would leave fewer owners than replicas, or does not fit.

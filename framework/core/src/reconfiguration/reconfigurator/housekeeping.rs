@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use crate::actor::{Instant, Now};
 use crate::id::{NodeName, Seat};
+use crate::options::Options;
 use crate::reconfiguration::policy::{self, Change, HeldBack, OrderRefused, Stuck, Target};
 use crate::reconfiguration::reconfigurator::{Reconfigurator, STATUS_PAUSE};
 use crate::ring::{Member, Ring, Tenure};
@@ -21,6 +22,10 @@ pub(super) struct Review {
 }
 
 impl Reconfigurator {
+    pub(crate) fn options(&self) -> &Options {
+        &self.options
+    }
+
     /// The change of members that is due and not made, in words, and why.
     #[must_use]
     pub fn held_back(&self) -> Option<(String, HeldBack)> {
@@ -45,7 +50,7 @@ impl Reconfigurator {
         let ring = self.known_ring()?;
         let target = policy::ordered(ring, &self.known, &self.late(), change)?;
         Ok(policy::misfit(ring, &self.known, &target.members)
-            .filter(|_| self.housekeeping.holds_back))
+            .filter(|_| self.options.housekeeping.holds_back))
     }
 
     /// If this member were to leave: how many owners each record would lack, among the reachable nodes that stay or join, and
@@ -62,11 +67,14 @@ impl Reconfigurator {
         let owners = members.iter().filter(|it| it.weight > 0 && self.known.is_there(it.seat()));
         let misfit = policy::misfit(ring, &self.known, &members);
         let lacking = usize::from(ring.replicas_min()).saturating_sub(owners.count());
-        Some((lacking, misfit.filter(|_| self.housekeeping.holds_back)))
+        Some((lacking, misfit.filter(|_| self.options.housekeeping.holds_back)))
     }
 
     pub(super) fn holds_back(&self, ring: &Ring, target: &Target) -> Option<HeldBack> {
-        self.housekeeping.holds_back.then(|| policy::held_back(ring, &self.known, target))?
+        self.options
+            .housekeeping
+            .holds_back
+            .then(|| policy::held_back(ring, &self.known, target))?
     }
 
     /// Whether the change to `target` does no harm. The `last` review stands until new sizes may have come.
@@ -90,7 +98,7 @@ impl Reconfigurator {
 
     /// How long the member on `seat` may be down if its place is wanted, or it is deleted; `None` if neither is so.
     pub(super) fn replaced_after(&self, seat: Seat) -> Option<Duration> {
-        let ring = self.ring().filter(|_| self.housekeeping.replaces_at_once)?;
+        let ring = self.ring().filter(|_| self.options.housekeeping.replaces_at_once)?;
         let is_ephemeral = self.known.status(seat).is_some_and(|it| it.is_ephemeral);
         let owns = |it: &Member| it.weight > 0 && it.tenure != Tenure::Leaving;
         let down = self.down_since.keys().filter(|it| ring.member(**it).is_some_and(owns)).count();
@@ -108,7 +116,7 @@ impl Reconfigurator {
             Vec::from_iter(self.down_since.keys().copied().filter(|it| !ring.is_lapsed(*it)));
         let mut members = ring.members().iter().filter_map(|it| self.known.present(it.seat()));
         let is_due = !away.is_empty()
-            && self.housekeeping.collects_without_absent
+            && self.options.housekeeping.collects_without_absent
             && ring.has_generations()
             && members.any(|it| it.has_too_many_tombstones);
         (is_due && policy::may_lapse(ring, &self.known, &away)).then_some(away)
@@ -116,7 +124,7 @@ impl Reconfigurator {
 
     /// The voters to go on without, if the cluster recovers by itself and this node has its votes.
     pub(super) fn lost_voters(&self, ring: &Ring) -> Option<Vec<NodeName>> {
-        if !self.housekeeping.recovers_by_itself || !ring.agreed().is_empty() {
+        if !self.options.housekeeping.recovers_by_itself || !ring.agreed().is_empty() {
             return None;
         }
         let Some(Stuck::Voters { away, lost, returns_help: false, .. }) = self.stuck() else {

@@ -7,6 +7,7 @@ use thiserror::Error;
 use crate::id::{CallerId, Epoch, NodeName, Seat};
 use crate::key::Partitions;
 use crate::membership::Fact;
+use crate::options::Options;
 use crate::peer::Body;
 use crate::reconfiguration::node_status::{Capacity, NodeStatus, Report};
 use crate::reconfiguration::paxos;
@@ -105,6 +106,8 @@ pub enum In {
     Unkept(bool),
     /// How much of its disk this node uses.
     Disk(Capacity),
+    /// The options in force from now on.
+    Options(Options),
 }
 
 /// The reconfigurator's outputs.

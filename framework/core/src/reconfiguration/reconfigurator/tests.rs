@@ -151,7 +151,7 @@ impl Nodes {
             ..Settings::default()
         };
         let control = Control::new(ControlSettings {
-            housekeeping: Default::default(),
+            options: Default::default(),
             is_ephemeral: false,
             hears_of_deletions: false,
             me: Member { id, vote: id, ..Member::new(name(text)) },

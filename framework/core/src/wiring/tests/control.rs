@@ -4,6 +4,7 @@ use super::*;
 use crate::actor::{Actor, Instant, Now, Outbox, Wall};
 use crate::id::ClusterId;
 use crate::membership::{self, Fact};
+use crate::options::Options;
 use crate::reconfiguration::node_status::NodeStatus;
 use crate::reconfiguration::{paxos, policy, reconfigurator};
 use crate::view::{PeerState, View};
@@ -44,7 +45,7 @@ impl World {
 fn settings(kept: paxos::State) -> ControlSettings {
     let ring = sample::ring(&NODES);
     ControlSettings {
-        housekeeping: Default::default(),
+        options: Default::default(),
         is_ephemeral: false,
         hears_of_deletions: false,
         me: ring.member(seat("a")).unwrap().clone(),
@@ -69,6 +70,16 @@ fn from_b(body: Body) -> ControlIn {
 fn a_ring_that_was_kept_is_pushed_when_discovery_has_said_all() {
     let world = World::back();
     assert_eq!(world.pushed().unwrap().ring.as_ref(), Some(&sample::ring(&NODES)));
+}
+
+#[test]
+fn options_are_pushed_when_they_change() {
+    let (mut world, mut options) = (World::back(), Options::default());
+    options.housekeeping.holds_back = false;
+    world.tell(ControlIn::Options(options.clone()));
+    assert_eq!(world.pushed().unwrap().health.options(), &options);
+    world.tell(ControlIn::Options(options));
+    assert!(world.pushed().is_none());
 }
 
 #[test]

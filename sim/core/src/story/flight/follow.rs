@@ -51,6 +51,7 @@ impl<'a> Follow<'a> {
             | TurnInput::Control(
                 ControlIn::AcceptSuspects { .. } | ControlIn::Unkept(_) | ControlIn::Disk(_),
             )
+            | TurnInput::Control(ControlIn::Options(_))
             | TurnInput::NextView(_)
             | TurnInput::Wake(_) => false,
         };

@@ -145,6 +145,7 @@ impl<'a> Words<'a> {
                 format!("operator {} orders: {order:?}", caller.0)
             }
             ControlIn::Persisted(number) => format!("kept on disk: all up to {number}"),
+            ControlIn::Options(options) => format!("the node has new options: {options:?}"),
             ControlIn::Disk(disk) => format!("the data directory has {} bytes", disk.used),
             ControlIn::Unkept(true) => "the disk takes no records".to_owned(),
             ControlIn::Unkept(false) => "the disk takes records again".to_owned(),

@@ -1,0 +1,43 @@
+//! The settings of a node that may gain fields.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::reconfiguration::policy::Housekeeping;
+
+/// The settings that a node's `Config` lacks.
+///
+/// They are passed and recorded as a whole, so a new field needs no other change than in its user. The reconfigurator holds
+/// them, and shards and the runtime find them in their view: [`Health::options`](crate::view::Health::options).
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Options {
+    /// What the cluster does by itself about members that are down, and what this node does when it is stopped.
+    pub housekeeping: Housekeeping,
+    /// How long a node that stops for good may take to hand off. The default is ten minutes.
+    pub handoff_timeout: Duration,
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Self { housekeeping: Housekeeping::default(), handoff_timeout: Duration::from_secs(600) }
+    }
+}
+
+impl Options {
+    /// Their encoding in a flight recording, which only the same build reads.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn to_bytes(&self) -> Vec<u8> {
+        postcard::to_stdvec(self).expect("they are plain values")
+    }
+
+    /// The inverse of [`Self::to_bytes`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
+        let (options, rest) = postcard::take_from_bytes(bytes).ok()?;
+        rest.is_empty().then_some(options)
+    }
+}
