@@ -4,6 +4,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use peer_ring::security::Rights;
+use peer_ring_fronts::resp::flags::Flags;
 use peer_ring_fronts::{CommandSpec, Deferred, RedisCommand, Replies, Request, Value, glob};
 
 use super::subscriber::RedisSubscriber;
@@ -41,6 +42,13 @@ pub(super) fn all(pubsub: &PubSub) -> Vec<Arc<dyn RedisCommand>> {
     }
     all.push(Arc::new(Inspect(pubsub.clone())));
     all
+}
+
+/// The row of a command that neither reads nor writes a key.
+fn spec_of_reader(name: &'static str, arity: i8, summary: &'static str) -> CommandSpec {
+    let mut spec = CommandSpec::new(name, arity).with_summary(summary);
+    spec.flags = Flags::NO_CLASS;
+    spec
 }
 
 struct Publish {
@@ -118,6 +126,13 @@ impl RedisCommand for Subscribe {
         self.name
     }
 
+    fn spec(&self) -> CommandSpec {
+        match self.is_end {
+            true => spec_of_reader(self.name, -1, "Ends subscriptions."),
+            false => spec_of_reader(self.name, -2, "Begins subscriptions."),
+        }
+    }
+
     fn rights(&self) -> Rights {
         Rights::READ
     }
@@ -155,6 +170,10 @@ impl RedisCommand for Subscribe {
 impl RedisCommand for Inspect {
     fn name(&self) -> &'static str {
         "pubsub"
+    }
+
+    fn spec(&self) -> CommandSpec {
+        spec_of_reader(self.name(), -2, "Counts channels and their subscribers.")
     }
 
     fn rights(&self) -> Rights {
