@@ -1,11 +1,14 @@
 //! The commands on the bits of a string.
 
+use bytes::Bytes;
 use peer_ring_fronts::resp::arguments::Arguments;
 
+use crate::head::CollectionError;
+use crate::keyspace::Keyspace;
 use crate::redis::parse::Input;
 use crate::redis::row::{Row, rows};
 use crate::redis::times::integer;
-use crate::redis::{CommandError, KeyOp, Op, Query};
+use crate::redis::{CommandError, KeyOp, Op, Query, Value};
 
 /// Redis's limit on the offset of a bit.
 const BITS_MAX: u64 = 1 << 32;
@@ -14,6 +17,9 @@ pub(super) const ROWS: &[Row] = rows! { Bitmap;
     "bitcount" -2 Read First Read "2.6.0" []
         "Counts the bits that are set in a value."
         => Parse(|words| words.read(ones(words)?));
+    "bitpos" -3 Read First Read "2.8.7" []
+        "Finds the first bit that is set, or clear, in a value."
+        => RunOnKeys(|keys, words, _| first_bit(keys, words));
     "getbit" 3 Read First Read "2.2.0" [FAST]
         "Reads a bit of a value."
         => Parse(|words| words.read(Query::Bit(bit_offset(words.word(2))?)));
@@ -47,4 +53,42 @@ fn ones(words: &Input<'_>) -> Result<Query, CommandError> {
         return Err(CommandError::Syntax);
     }
     Ok(Query::Ones { from, to, are_bits })
+}
+
+fn first_bit(keys: &mut Keyspace<'_, '_>, words: &[Bytes]) -> Result<Value, CommandError> {
+    let is_set = match integer(&words[2])? {
+        bit @ (0 | 1) => bit == 1,
+        _ => return Err(CommandError::Said("The bit argument must be 1 or 0.")),
+    };
+    let unit = match words.get(5..).unwrap_or_default() {
+        [] => 8,
+        [unit] if unit.eq_ignore_ascii_case(b"BYTE") => 8,
+        [unit] if unit.eq_ignore_ascii_case(b"BIT") => 1,
+        _ => return Err(CommandError::Syntax),
+    };
+    let bound = |at: usize| words.get(at).map(|word| integer(word)).transpose();
+    let (from, to) = (bound(3)?, bound(4)?);
+    let bytes = match keys.get(&words[1]) {
+        None => return Ok(Value::Integer(if is_set { -1 } else { 0 })),
+        Some(found) if found.kind().is_some() => return Err(CollectionError::WrongType.into()),
+        Some(found) => found.value,
+    };
+    let length = bytes.len() * 8 / unit;
+    let index = |at: i64| {
+        let distance = usize::try_from(at.unsigned_abs()).unwrap_or(usize::MAX).min(length);
+        if at < 0 { length - distance } else { distance }
+    };
+    let start = index(from.unwrap_or(0)) * unit;
+    let end = (index(to.unwrap_or(-1)) + 1).min(length) * unit;
+    let first = (start / 8..end.div_ceil(8)).find_map(|at| {
+        let before = if at == start / 8 { start % 8 } else { 0 };
+        let wanted = (if is_set { bytes[at] } else { !bytes[at] }) & (0xff >> before);
+        (wanted != 0).then(|| at * 8 + wanted.leading_zeros() as usize)
+    });
+    Ok(match first.filter(|first| *first < end) {
+        Some(first) => Value::count(first),
+        // Without an end, clear bits follow the value.
+        None if !is_set && to.is_none() && start < end => Value::count(end),
+        None => Value::Integer(-1),
+    })
 }
