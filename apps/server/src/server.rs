@@ -1,6 +1,7 @@
 //! What a server consists of: its apps, their blocks of the configuration, and what they offer to clients.
 
 use std::any::{Any, TypeId};
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -55,6 +56,8 @@ pub struct Server {
     pub(crate) apps: Vec<AddedApp>,
     pub(crate) starts: Vec<Start>,
     pub(crate) serve: Serve,
+    /// Whether the Redis port itself has a command of this name.
+    pub(crate) is_built_in: fn(&[u8]) -> bool,
     /// The apps that routes, commands and tasks use.
     needed: Vec<(TypeId, &'static str)>,
     mistakes: Vec<String>,
@@ -113,6 +116,7 @@ impl Server {
             apps: Vec::new(),
             starts: Vec::new(),
             serve: serve_modules,
+            is_built_in: peer_ring_fronts::redis::is_built_in,
             needed: Vec::new(),
             mistakes: Vec::new(),
         }
@@ -278,6 +282,19 @@ impl Starting<'_> {
             self.modules.len() - 1
         });
         &mut self.modules[at]
+    }
+
+    /// Refuses a Redis command that would never be called, because another has its name.
+    pub fn check_commands(&self, is_built_in: fn(&[u8]) -> bool) -> anyhow::Result<()> {
+        let mut names = BTreeSet::new();
+        for name in self.modules.iter().flat_map(|it| &it.redis).map(|it| it.name().to_uppercase())
+        {
+            ensure!(
+                !is_built_in(name.as_bytes()) && names.insert(name.clone()),
+                "this program's Server is wrong: two Redis commands are called {name}"
+            );
+        }
+        Ok(())
     }
 }
 

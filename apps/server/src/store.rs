@@ -20,6 +20,7 @@ impl Server {
     /// Adds the store: the app [`Kv`], its Redis commands and HTTP routes, and the blocks `namespaces` and `canary`.
     pub fn store(mut self) -> Self {
         self.serve = serve;
+        self.is_built_in = |name| peer_ring_kv::redis::command::find(name).is_some();
         self.defaults.parts.has_redis = true;
         self.defaults.parts.constraints.push(&Store);
         let store = |config: &NodeConfig| {

@@ -29,3 +29,5 @@ pub mod replies;
 pub mod state;
 mod suspension;
 pub mod tracking;
+
+pub use module_session::is_built_in;

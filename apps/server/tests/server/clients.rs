@@ -90,6 +90,37 @@ fn a_redis_command_is_served_with_the_store_and_without() {
     }
 }
 
+struct Named(&'static str);
+
+impl RedisCommand for Named {
+    fn name(&self) -> &'static str {
+        self.0
+    }
+
+    fn serve<'a>(
+        &'a self,
+        _: &'a [Request],
+        _: Replies<'a>,
+    ) -> Pin<Box<dyn Future<Output = ()> + 'a>> {
+        unreachable!("the server does not start")
+    }
+}
+
+#[test]
+fn a_redis_command_that_another_would_hide_is_refused() {
+    for (server, name) in [
+        (server(), "ping"),
+        (server().store(), "get"),
+        (server().limiter(), "cl.throttle"),
+        (server().redis("shop", Sell), "Sell"),
+    ] {
+        let server = server.redis("other", move |_: AppHandle<Shop>| Named(name));
+        let (_, said) = Place::new().refusal(server, STEP);
+        let expected = format!("two Redis commands are called {}", name.to_uppercase());
+        assert!(said.ends_with(&expected), "{said}");
+    }
+}
+
 #[test]
 fn a_redis_command_needs_its_rights_with_the_store_and_without() {
     for server in [server(), server().store()] {

@@ -56,6 +56,12 @@ pub(crate) fn commands() -> AppCommands {
     AppCommands { namespace: Namespace::default(), specs: ROWS.map(|(spec, _)| spec).into() }
 }
 
+/// Whether such a front has a command of this name.
+#[must_use]
+pub fn is_built_in(name: &[u8]) -> bool {
+    ROWS.iter().any(|(spec, _)| spec.is_named(name))
+}
+
 /// Serves a client until either side closes the connection.
 pub(crate) async fn serve(front: Arc<RedisFront>, accepted: Accepted) {
     connection::serve(front, accepted, ModuleSession).await;
