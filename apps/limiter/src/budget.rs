@@ -142,9 +142,7 @@ impl Budget {
                 continue;
             };
             let OpenShare { amount, is_paid, .. } = self.shares[place];
-            if !planted!("share-returned-twice") {
-                self.shares.remove(place);
-            }
+            planted!("share-returned-twice", _ = self.shares.remove(place), {});
             match is_paid {
                 true => self.meter.undo(limit, self.now, amount.saturating_sub(*used), ticket.at.0),
                 false if planted!("count-is-not-merged") => {}

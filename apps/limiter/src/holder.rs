@@ -200,9 +200,7 @@ impl Holder {
     fn close_share(&mut self) {
         let Some(Held { share, used, .. }) = self.share else { return };
         self.closed.push(Settlement { ticket: share.ticket, used });
-        if !planted!("share-used-after-its-return") {
-            self.share = None;
-        }
+        planted!("share-used-after-its-return", self.share = None, {});
     }
 
     /// Adds a hit to the demand. Returns the demand before it.

@@ -100,9 +100,7 @@ impl Broker {
     }
 
     pub fn remove_subscriber(&mut self, id: SubscriberId) {
-        if !planted!("subscriptions-outlive-their-subscriber") {
-            self.unsubscribe_all(id);
-        }
+        planted!("subscriptions-outlive-their-subscriber", self.unsubscribe_all(id), {});
         self.subscribers.remove(id);
     }
 
@@ -127,9 +125,7 @@ impl Broker {
         if !self.subscribers.get_mut(id).filters.remove(filter) {
             return;
         }
-        if !planted!("unsubscribe-keeps-the-queue") {
-            self.subscribers.discard(id, filter);
-        }
+        planted!("unsubscribe-keeps-the-queue", self.subscribers.discard(id, filter), {});
         self.end_subscription(id, filter);
     }
 
@@ -143,9 +139,7 @@ impl Broker {
         self.subscription_bytes -= filter.bytes();
         self.counts.subscriptions -= 1;
         self.table.change(filter, |interest| _ = interest.local.remove(&id));
-        if !planted!("unsubscribe-is-not-told") {
-            self.tell_interest(filter, None);
-        }
+        planted!("unsubscribe-is-not-told", self.tell_interest(filter, None), {});
     }
 
     pub fn filters(&self, id: SubscriberId) -> impl Iterator<Item = &Filter> {

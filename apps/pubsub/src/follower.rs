@@ -199,9 +199,7 @@ impl Follower {
     ) {
         if self.swept_at + self.sweep_every <= now {
             self.swept_at = now;
-            if !planted!("watch-never-sweeps") {
-                self.sweep(now);
-            }
+            planted!("watch-never-sweeps", self.sweep(now), {});
         }
         let Some(partitions) = self.partitions else { return };
         while let Some(&(_, partition)) = self.timers.first().filter(|(at, _)| *at <= now) {
@@ -312,7 +310,8 @@ impl Follower {
         let (asked, answered) =
             (partitions.positions(partition), page.positions.0..=page.positions.1);
         // The partition has been split, and this node does not know it yet.
-        if overlap(&asked, &answered).as_ref() != Some(&asked) && !planted!("split-is-overlooked") {
+        let is_split = overlap(&asked, &answered).as_ref() != Some(&asked);
+        if planted!("split-is-overlooked", is_split, false) {
             return self.set_timer(partition, Some(now + RETRY_AFTER));
         }
         for &(id, is_asked) in &poll.watchers {

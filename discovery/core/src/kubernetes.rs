@@ -113,9 +113,7 @@ impl PodView {
     pub fn handle(&mut self, input: In, out: &mut Outbox<Out>) {
         match input {
             In::Started | In::Gone => {
-                if !planted!("gone-goes-on") {
-                    self.version = None;
-                }
+                planted!("gone-goes-on", self.version = None, {});
                 self.go_on(out);
             }
             In::Ended => {

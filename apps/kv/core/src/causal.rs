@@ -164,9 +164,7 @@ impl Turn<'_, '_> {
         let found = found.map(|value| Found { value, version, expires: head.expires });
         self.check_named(version)?;
         self.check_floor(version)?;
-        if !planted!("read-passes-on-nothing") {
-            self.token.join(&head.after);
-        }
+        planted!("read-passes-on-nothing", self.token.join(&head.after), {});
         if version != Version::NONE {
             self.note(version);
         }
@@ -222,9 +220,7 @@ impl Turn<'_, '_> {
         if !knows_the_ring || !self.records.may_follow(after) {
             return Err(Rejection::Behind);
         }
-        if !planted!("written-before-its-session") {
-            self.records.write_after(after);
-        }
+        planted!("written-before-its-session", self.records.write_after(after), {});
         let wall = self.records.wall();
         let existed =
             value.is_none() && self.records.record(self.key).is_some_and(|it| is_live(it, wall));

@@ -138,9 +138,8 @@ impl Waiters {
         for hash in &keys {
             let Some(waited) = self.waited.get_mut(hash) else { continue };
             waited.waiters.remove(&(turn, id));
-            if let Some(waiter) = waited.first_of(turn).filter(|next| *next > id)
-                && !planted!("turn-is-not-passed-on")
-            {
+            let next = waited.first_of(turn).filter(|next| *next > id);
+            if let Some(waiter) = planted!("turn-is-not-passed-on", next, None) {
                 out.push(Out::Event(Wakeup { waiter, is_poll: false }));
             }
             if waited.waiters.is_empty() {
@@ -179,9 +178,8 @@ impl Service for Waiters {
         let before = out.len();
         for hash in records.iter().map(|it| xxh3_64(&it.key[size_of::<AppId>()..])) {
             self.waited.get(&hash).into_iter().for_each(|waited| waited.wake(false, out));
-            if let Some((seats, _)) = self.interests.remove(&hash)
-                && !planted!("write-is-not-cast")
-            {
+            let interest = self.interests.remove(&hash);
+            if let Some((seats, _)) = planted!("write-is-not-cast", interest, None) {
                 seats.into_iter().for_each(|seat| out.push(Out::Cast(seat, encode(WRITTEN, hash))));
             }
         }
@@ -219,9 +217,7 @@ impl Actor for Waiters {
         self.interests.retain(|_, (_, since)| now.tick.since(*since) < INTEREST_FOR);
         for (hash, waited) in &mut self.waited {
             waited.arm(*hash, self.cluster.as_ref(), out);
-            if !planted!("poll-wakes-nobody") {
-                waited.wake(true, out);
-            }
+            planted!("poll-wakes-nobody", waited.wake(true, out), {});
         }
         self.poll_at = self.is_listening().then(|| now.tick + POLL_EVERY);
     }

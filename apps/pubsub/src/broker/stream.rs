@@ -114,9 +114,11 @@ impl Streams {
 
     /// Sends all that is not acknowledged again.
     pub fn go_back(&mut self) {
-        if !planted!("stream-is-not-resent") {
-            (self.sent, self.is_probing, self.resend_at) = (self.acked, true, None);
-        }
+        planted!(
+            "stream-is-not-resent",
+            (self.sent, self.is_probing, self.resend_at) = (self.acked, true, None),
+            {}
+        );
     }
 
     pub fn take(&mut self, now: Instant, header: Header, bytes: &[u8]) -> News {

@@ -77,7 +77,7 @@ impl Watcher {
             return true;
         }
         let is_gone = least.stamp < page.oldest.stamp || least.epoch < page.oldest.epoch;
-        if is_gone && !planted!("watch-outlives-the-history") {
+        if planted!("watch-outlives-the-history", is_gone, false) {
             self.end(WatchError::Gone);
             return false;
         }

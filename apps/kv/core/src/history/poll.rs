@@ -144,7 +144,7 @@ impl Poll {
                 return ControlFlow::Break(());
             };
             // It has expired at an owner with a faster clock.
-            if record.value.is_none() && !planted!("swept-update-is-skipped") {
+            if planted!("swept-update-is-skipped", record.value.is_none(), false) {
                 page.oldest.stamp = Stamp(stamp);
                 return ControlFlow::Continue(());
             }

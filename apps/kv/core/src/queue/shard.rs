@@ -409,8 +409,11 @@ impl<'s> Shard<'s> {
         for at in 0..self.meta.groups.len() {
             let other = self.meta.groups[at].0;
             if other != group
-                && !planted!("first-ack-deletes-the-message")
-                && self.copies(other).get(id)?.is_some()
+                && planted!(
+                    "first-ack-deletes-the-message",
+                    self.copies(other).get(id)?.is_some(),
+                    false
+                )
             {
                 return Ok(());
             }

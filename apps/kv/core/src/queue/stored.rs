@@ -95,7 +95,7 @@ impl Copies<'_, '_> {
         if !copy.key.is_empty() {
             self.tree.put(&copy.key_in_line(self.group, id), b"")?;
         }
-        copy.state = match is_behind && !planted!("key-is-not-held") {
+        copy.state = match planted!("key-is-not-held", is_behind, false) {
             true => State::Behind,
             false => self.due_at(copy.not_before),
         };
@@ -124,7 +124,7 @@ impl Copies<'_, '_> {
 
     /// The state of a message that may be delivered from `time` on.
     pub fn due_at(&self, time: Wall) -> State {
-        if time > self.now && !planted!("delay-is-ignored") {
+        if planted!("delay-is-ignored", time > self.now, false) {
             State::Delayed(time)
         } else {
             State::Ready

@@ -72,8 +72,11 @@ impl Program {
                         let reply = match runner.run(op, room) {
                             Err(error)
                                 if error.is_a_limit()
-                                    && !is_pipeline
-                                    && !planted!("limit-keeps-earlier-writes") =>
+                                    && planted!(
+                                        "limit-keeps-earlier-writes",
+                                        !is_pipeline,
+                                        false
+                                    ) =>
                             {
                                 runner.keys.records.discard_writes();
                                 let wanted = if is_marked { 1 } else { count };

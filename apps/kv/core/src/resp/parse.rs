@@ -155,8 +155,7 @@ impl ParseContext<'_> {
         request.count() > if row.spec.keys == KeyPositions::Pairs { 3 } else { 2 }
             && positions.next().is_some_and(|first| positions.all(|other| other == first))
             && !self.namespace.is_weak
-            && !self.node.has_old_wire()
-            && !planted!("keys-of-a-tag-go-one-by-one")
+            && planted!("keys-of-a-tag-go-one-by-one", !self.node.has_old_wire(), false)
     }
 
     /// Parses a command of a transaction. An error that Redis would have too becomes its reply.
