@@ -360,7 +360,7 @@ fn a_recording_of_another_version_is_refused_by_its_number() {
     file[16] = 99;
     let error = Recording::read(file.into()).unwrap_err();
     assert_eq!(error, FlightError::Version { found: 99 });
-    let said = "this recording is of version 99, and this build reads version 14";
+    let said = "this recording is of version 99, and this build reads version 15";
     assert_eq!(error.to_string(), said);
 }
 
