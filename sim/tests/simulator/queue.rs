@@ -11,7 +11,9 @@ use peer_ring_sim::{run, schedule};
 use crate::planted::planted_build;
 
 fn kept(bug: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("schedules/queue/{bug}.schedule"))
+    let is_of_waiters = blocking::BUGS.iter().any(|(name, _)| *name == bug);
+    let subject = if is_of_waiters { "blocking" } else { "queue" };
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("schedules/{subject}/{bug}.schedule"))
 }
 
 /// What the swarm with all bugs prints, in fields.
@@ -79,10 +81,22 @@ fn a_schedule_of_blocked_consumers_names_its_subject_and_is_read_back() {
 }
 
 #[test]
+fn the_schedule_of_each_bug_of_the_waiters_is_silent_without_it() {
+    for (bug, _) in blocking::BUGS {
+        let (subject, text) = (Blocking::default(), std::fs::read_to_string(kept(bug)).unwrap());
+        let (watched, _) = run::record(&subject, &schedule::read(&subject, &text).unwrap().plan);
+        assert_eq!(watched.outcomes.violation, None, "{bug}");
+    }
+}
+
+#[test]
 #[ignore = "it builds the simulator anew; .ci/long runs it"]
-fn each_bug_of_the_waiters_is_found_by_the_swarm() {
+fn each_bug_of_the_waiters_is_found_by_the_swarm_and_by_its_schedule() {
     for (bug, claims) in blocking::BUGS {
         let found = said(&["0", "1000", "--blocking", "--jobs", "1", "--planted", bug]);
         assert!(found.get(1).is_some_and(|it| claims.contains(&it.as_str())), "{bug}: {found:?}");
+        let schedule = kept(bug);
+        let shown = said(&["--replay", schedule.to_str().unwrap(), "--blocking", "--planted", bug]);
+        assert!(claims.contains(&shown[0].as_str()), "{bug}: {shown:?}");
     }
 }
