@@ -26,9 +26,9 @@ use peer_ring_core::actor::{Instant, Outbox};
 use peer_ring_core::id::Seat;
 use peer_ring_core::planted;
 
-use crate::hub::{Counts, Neighbours, Out, SubscriberId};
 use crate::message::{Delivery, Filter, Message, Refusal, Space};
 use crate::settings::Settings;
+use crate::shared::{Counts, Neighbours, Out, SubscriberId};
 use item::Item;
 use peers::{Peer, Sync};
 use subscribers::Subscribers;

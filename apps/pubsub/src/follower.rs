@@ -25,8 +25,8 @@ use peer_ring_core::planted;
 use peer_ring_kv_core::history::{Answer, Page, Poll, Query};
 use peer_ring_kv_core::{Action, Command, Namespace, Quorum, Reply};
 
-use crate::hub::{Out, SubscriberId, Ticket};
 use crate::settings::Settings;
+use crate::shared::{Out, SubscriberId, Ticket};
 use crate::watch::{Watch, WatchError, WatchEvent};
 use watcher::{Watcher, overlap};
 

@@ -36,6 +36,7 @@ mod follower;
 pub mod hub;
 mod message;
 mod settings;
+mod shared;
 mod watch;
 
 #[cfg(feature = "fronts")]

@@ -11,7 +11,7 @@ use peer_ring_core::quorum::Need;
 use peer_ring_sim_core::world::cluster;
 use serde::{Deserialize, Serialize};
 
-use crate::counter_name;
+use crate::values::counter_name;
 
 /// Counters on `n` owners, of which `w` must hold a count before it is returned.
 #[derive(Clone, Copy, Debug)]

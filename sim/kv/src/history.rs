@@ -13,14 +13,15 @@ use peer_ring_core::key::Key;
 use peer_ring_core::record::Version;
 use peer_ring_kv_core::causal::Served;
 use peer_ring_sim_core::story::{self, Names};
-use peer_ring_sim_core::subject::EntryOf;
 use peer_ring_sim_core::subject::journal::{self, Entry};
 use peer_ring_sim_core::world::time::Moment;
 use peer_ring_sim_core::world::{NodeIndex, cluster};
 
 use crate::check::appended;
 use crate::levels::Verb;
-use crate::{self as store, Reply, Store, key_name, number};
+use crate::reply::StoreEntry;
+use crate::values::{key_name, number};
+use crate::{self as store, Reply};
 
 /// The operations of a run, in invocation order.
 #[derive(Clone, Debug, Default)]
@@ -148,7 +149,7 @@ pub struct Done {
 impl History {
     /// Converts journal entries into per-key operations.
     #[must_use]
-    pub fn of(entries: &[EntryOf<Store>]) -> Self {
+    pub fn of(entries: &[StoreEntry]) -> Self {
         let keys: BTreeSet<_> =
             entries.iter().filter(|it| !it.call.counts()).map(|it| it.call.key()).collect();
         let mut history = Self::default();
@@ -194,7 +195,7 @@ impl History {
         history
     }
 
-    fn add_change(&mut self, entry: &EntryOf<Store>, replaced: Replaced) {
+    fn add_change(&mut self, entry: &StoreEntry, replaced: Replaced) {
         let Some(change) = of_one_key(entry) else {
             return;
         };
@@ -260,7 +261,7 @@ impl Operation {
 /// Converts a journal entry into an operation on its key. Returns `None` if the entry involves
 /// other keys too, or only changes an expiry.
 #[must_use]
-pub fn of_one_key(entry: &EntryOf<Store>) -> Option<Operation> {
+pub fn of_one_key(entry: &StoreEntry) -> Option<Operation> {
     use peer_ring_kv_core::Reply::{Changed, Value};
     let is_unmet = |reply: &Reply| matches!(reply, Reply::Store { reply: Changed(it), .. } if it.unmet.is_some());
     let is_read = |reply: &Reply| matches!(reply, Reply::Store { reply: Value(_), .. });
@@ -290,7 +291,7 @@ pub fn of_one_key(entry: &EntryOf<Store>) -> Option<Operation> {
 }
 
 /// An entry's operation on one key.
-fn operation(entry: &EntryOf<Store>, key: u32, call: Call) -> Option<Operation> {
+fn operation(entry: &StoreEntry, key: u32, call: Call) -> Option<Operation> {
     use peer_ring_kv_core::Reply as Said;
     let outcome = match &entry.outcome {
         journal::Outcome::Unknown => Outcome::Unknown,
@@ -339,7 +340,7 @@ fn operation(entry: &EntryOf<Store>, key: u32, call: Call) -> Option<Operation> 
 }
 
 /// An entry's operation on one key, with an unknown outcome.
-fn unknown(entry: &EntryOf<Store>, key: u32, call: Call) -> Operation {
+fn unknown(entry: &StoreEntry, key: u32, call: Call) -> Operation {
     let Entry { id, client, node, invoked, given_up, .. } = entry;
     let (id, client, node) = (*id, *client, *node);
     let (invoked, given_up) = (*invoked, *given_up);
@@ -357,7 +358,7 @@ fn unknown(entry: &EntryOf<Store>, key: u32, call: Call) -> Operation {
 }
 
 /// Whether a listing of a whole partition lacks a key.
-fn misses(entry: &EntryOf<Store>, key: u32) -> bool {
+fn misses(entry: &StoreEntry, key: u32) -> bool {
     match entry.reply() {
         Some(Reply::Store { reply: peer_ring_kv_core::Reply::Keys(page), .. }) => {
             page.next.is_none() && !page.keys.contains(&key_name(key))

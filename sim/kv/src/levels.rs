@@ -10,7 +10,8 @@ use peer_ring_kv_core::causal::{self, Reach, Token};
 use peer_ring_kv_core::{Action, siblings};
 use peer_ring_sim_core::world::random::{Chance, Stream};
 
-use crate::{Call, Promise, Reply, key_name, number, value};
+use crate::values::{key_name, number, value};
+use crate::{Call, Promise, Reply};
 
 /// A call on a key of such a namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -22,6 +22,7 @@ mod telling;
 #[cfg(test)]
 mod tests;
 pub mod topology;
+mod values;
 mod words;
 
 use std::collections::BTreeSet;
@@ -29,7 +30,6 @@ use std::num::NonZeroU8;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::{BufMut, Bytes, BytesMut};
 use peer_ring_core::app::{App, Apps, decode};
 use peer_ring_core::coordinator::Ask;
 use peer_ring_core::key::Key;
@@ -55,6 +55,7 @@ pub use reply::Reply;
 pub use settings::Settings;
 pub use telling::KvWords;
 pub use topology::{Profile, Promise, Topology};
+pub use values::key_name;
 
 use crate::check::hinted::Hinted;
 use crate::check::kept::Kept;
@@ -62,6 +63,7 @@ use crate::check::{appended, counted, durable};
 use crate::counters::Counters;
 use crate::history::History;
 use crate::levels::{LevelCall, Verb};
+use crate::values::{counter_name, value};
 
 /// The key-value store.
 #[derive(Clone, Debug, Default)]
@@ -70,12 +72,6 @@ pub struct Store {
     pub profile: Profile,
     /// The request mix.
     pub mix: Mix,
-}
-
-/// The name of a key, as the store knows it.
-#[must_use]
-pub fn key_name(key: u32) -> Bytes {
-    Bytes::from(format!("key-{key}"))
 }
 
 impl Subject for Store {
@@ -394,27 +390,6 @@ impl Subject for Store {
     }
 }
 
-/// The value that the call with this number writes: the number, padded with dots.
-fn value(id: u32, bytes: u32) -> Bytes {
-    let bytes = (bytes as usize).max(8);
-    let mut padded = BytesMut::with_capacity(bytes);
-    padded.put_u64(id.into());
-    padded.resize(bytes, b'.');
-    padded.freeze()
-}
-
-/// The number of the call that wrote a value, and then those of the calls that appended to it.
-fn numbers(value: &[u8]) -> impl DoubleEndedIterator<Item = u64> {
-    let (first, rest) = value.split_first_chunk().expect("a value begins with its number");
-    let appended = &rest[rest.iter().take_while(|byte| **byte == b'.').count()..];
-    [first].into_iter().chain(appended.as_chunks().0).map(|number| u64::from_be_bytes(*number))
-}
-
-/// The number of the last call that made a value what it is.
-fn number(value: &[u8]) -> u64 {
-    numbers(value).next_back().expect("there is a first one")
-}
-
 /// The store as nodes run it.
 fn store(settings: &Settings) -> Kv {
     let count = |count| NonZeroU8::new(count).expect("settings have no zeros");
@@ -451,11 +426,6 @@ fn counters(settings: &Settings) -> Counters {
         Some(n) => Counters { n, r: n / 2 + 1, w: n / 2 + 1, is_agreed },
         None => Counters { n, r, w, is_agreed },
     }
-}
-
-/// The name of a counter.
-fn counter_name(counter: u32) -> String {
-    format!("counter-{counter}")
 }
 
 /// The counter operation for a call.

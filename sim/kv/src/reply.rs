@@ -4,7 +4,11 @@ use std::fmt;
 
 use peer_ring_kv_core::{Found, causal, siblings};
 
-use crate::number;
+use crate::Call;
+use crate::values::number;
+
+/// A call of the store in the journal.
+pub(crate) type StoreEntry = peer_ring_sim_core::subject::journal::Entry<Call, Reply>;
 
 /// An answer of one of the two apps.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -15,8 +15,8 @@ use crate::check::{
     replaced, resurrection, revived, session, siblings,
 };
 use crate::counters::{self, Counters, Counts};
-use crate::number;
 use crate::reply::of_level;
+use crate::values::number;
 
 /// The maximum number of counters listed per reply.
 const NAMED_MAX: usize = 3;

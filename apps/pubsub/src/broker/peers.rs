@@ -11,8 +11,8 @@ use peer_ring_core::planted;
 use super::item::Item;
 use super::stream::{Header, Streams, WINDOW_BYTES};
 use super::{Broker, GIVE_UP_AFTER, passes};
-use crate::hub::{Neighbours, Out, Ticket};
 use crate::message::Space;
+use crate::shared::{Neighbours, Out, Ticket};
 
 /// No client waits longer for a peer.
 const PATIENCE: Duration = Duration::from_secs(1);

@@ -5,9 +5,9 @@ use std::collections::{BTreeSet, VecDeque};
 use peer_ring_core::actor::Outbox;
 use peer_ring_core::planted;
 
-use crate::hub::{Out, SubscriberId};
 use crate::message::{Delivery, Filter};
 use crate::settings::Settings;
+use crate::shared::{Out, SubscriberId};
 
 /// An empty queue with more room is freed.
 const QUEUE_KEPT_MAX: usize = 256;

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use peer_ring_core::id::Seat;
 use peer_ring_kv_core::glob;
 
-use crate::hub::SubscriberId;
 use crate::message::{Filter, Space};
+use crate::shared::SubscriberId;
 
 type Name = Arc<[u8]>;
 

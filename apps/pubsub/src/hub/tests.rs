@@ -2,7 +2,11 @@
 
 mod watches;
 
+use std::collections::BTreeSet;
 use std::time::Duration;
+
+use peer_ring_core::id::Epoch;
+use peer_ring_core::key::Partitions;
 
 use super::*;
 

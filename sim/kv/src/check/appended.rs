@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use peer_ring_sim_core::check::Violation;
 use peer_ring_sim_core::subject::journal::Entry;
 
-use crate::{Call, Reply, numbers};
+use crate::values::numbers;
+use crate::{Call, Reply};
 
 /// The name of this checker.
 pub const NAME: &str = "appended";

@@ -15,10 +15,11 @@ use peer_ring_core::record::Version;
 use peer_ring_kv_core::Rejection;
 use peer_ring_kv_core::causal::Served;
 use peer_ring_sim_core::check::Violation;
-use peer_ring_sim_core::subject::EntryOf;
 
 use crate::levels::{LevelCall, Verb};
-use crate::{Call, Reply, Store, number};
+use crate::reply::StoreEntry;
+use crate::values::number;
+use crate::{Call, Reply};
 
 /// A client sees what it has written.
 pub const READ_YOUR_WRITES: &str = "read your writes";
@@ -77,7 +78,7 @@ impl Past {
 ///
 /// # Errors
 /// The first call that breaks a guarantee.
-pub fn check(entries: &[EntryOf<Store>]) -> Result<(), Violation> {
+pub fn check(entries: &[StoreEntry]) -> Result<(), Violation> {
     let calls = || entries.iter().filter_map(|entry| Some((entry, entry.call.level()?)));
     let deletes = calls().filter(|(_, call)| call.verb == Verb::Remove);
     let deleted_by: BTreeMap<_, _> =
@@ -133,12 +134,12 @@ pub fn check(entries: &[EntryOf<Store>]) -> Result<(), Violation> {
     Ok(())
 }
 
-fn served(entry: &EntryOf<Store>) -> Option<&Served> {
+fn served(entry: &StoreEntry) -> Option<&Served> {
     entry.reply()?.causal()?.result.as_ref().ok()
 }
 
 fn check_order(
-    entry: &EntryOf<Store>,
+    entry: &StoreEntry,
     call: LevelCall,
     version: Version,
     (known, way, since): (Version, Way, u32),
@@ -160,7 +161,7 @@ fn check_order(
 }
 
 fn check_rejection(
-    entry: &EntryOf<Store>,
+    entry: &StoreEntry,
     call: LevelCall,
     past: &Past,
     rejection: Rejection,

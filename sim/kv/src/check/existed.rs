@@ -3,10 +3,9 @@
 use std::collections::BTreeSet;
 
 use peer_ring_sim_core::check::Violation;
-use peer_ring_sim_core::subject::EntryOf;
 
 use crate::history::{Call, History, Operation};
-use crate::{Reply, Store};
+use crate::reply::{Reply, StoreEntry};
 
 /// The name of this checker.
 pub const NAME: &str = "existed";
@@ -15,12 +14,12 @@ pub const NAME: &str = "existed";
 ///
 /// # Errors
 /// The first delete whose reply contradicts the write before it.
-pub fn check(history: &History, entries: &[EntryOf<Store>]) -> Result<(), Violation> {
+pub fn check(history: &History, entries: &[StoreEntry]) -> Result<(), Violation> {
     check_keys(history, entries, |_| true)
 }
 
 /// The same for plain deletes. It leaves out the keys that may expire, on which the owners' clocks may disagree.
-pub(crate) fn check_plain(history: &History, entries: &[EntryOf<Store>]) -> Result<(), Violation> {
+pub(crate) fn check_plain(history: &History, entries: &[StoreEntry]) -> Result<(), Violation> {
     let sets_expiry = |it: &&Operation| {
         matches!(it.call, Call::Put { expires: Some(_), .. } | Call::Touch { .. })
     };
@@ -31,7 +30,7 @@ pub(crate) fn check_plain(history: &History, entries: &[EntryOf<Store>]) -> Resu
 
 fn check_keys(
     history: &History,
-    entries: &[EntryOf<Store>],
+    entries: &[StoreEntry],
     is_checked: impl Fn(u32) -> bool,
 ) -> Result<(), Violation> {
     for entry in entries {

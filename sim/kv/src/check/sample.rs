@@ -78,7 +78,7 @@ pub(crate) fn level_version(id: u32) -> Version {
 /// The value of call `id`, in the same samples.
 pub(crate) fn level_found(id: u32) -> peer_ring_kv_core::Found {
     peer_ring_kv_core::Found {
-        value: crate::value(id, 8),
+        value: crate::values::value(id, 8),
         version: level_version(id),
         expires: None,
     }

@@ -7,10 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use peer_ring_kv_core::siblings::Answer;
 use peer_ring_sim_core::check::Violation;
-use peer_ring_sim_core::subject::EntryOf;
 
-use crate::Store;
 use crate::levels::{LevelCall, Verb, found};
+use crate::reply::StoreEntry;
 
 /// A read shows each acknowledged write, or something that has replaced it.
 pub const KEPT: &str = "sibling kept";
@@ -21,7 +20,7 @@ pub const FEW: &str = "few siblings";
 
 /// A write or a delete that may have happened.
 struct Write<'a> {
-    entry: &'a EntryOf<Store>,
+    entry: &'a StoreEntry,
     call: LevelCall,
     /// The writes that its context names.
     replaces: Vec<u64>,
@@ -36,7 +35,7 @@ impl Write<'_> {
         self.entry.reply()?.siblings(self.entry.call.key())
     }
 
-    fn is_acknowledged_before(&self, read: &EntryOf<Store>) -> bool {
+    fn is_acknowledged_before(&self, read: &StoreEntry) -> bool {
         let is_before = self.entry.returned().is_some_and(|at| at < read.invoked);
         self.call.has_majority() && self.answer().is_some() && is_before
     }
@@ -51,7 +50,7 @@ impl Write<'_> {
 ///
 /// # Errors
 /// The first read that breaks a claim.
-pub fn check(entries: &[EntryOf<Store>]) -> Result<(), Violation> {
+pub fn check(entries: &[StoreEntry]) -> Result<(), Violation> {
     let mut told = BTreeMap::<u32, (u32, Vec<u64>)>::new();
     let (mut writes, mut reads) = (BTreeMap::<u32, Vec<Write<'_>>>::new(), Vec::new());
     for (entry, call) in entries.iter().filter_map(|entry| Some((entry, entry.call.level()?))) {
@@ -79,7 +78,7 @@ pub fn check(entries: &[EntryOf<Store>]) -> Result<(), Violation> {
     })
 }
 
-fn check_read(read: &EntryOf<Store>, answer: &Answer, all: &[Write<'_>]) -> Result<(), Violation> {
+fn check_read(read: &StoreEntry, answer: &Answer, all: &[Write<'_>]) -> Result<(), Violation> {
     let wrong = |claim, what| {
         Err(Violation::new(claim, format!("call #{}, {}, {what}", read.id, read.call)))
     };

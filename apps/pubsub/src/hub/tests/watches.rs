@@ -1,8 +1,8 @@
 //! One hub's watches, whose polls the test answers.
 
 use peer_ring_core::hlc::Stamp;
-use peer_ring_kv_core::Action;
 use peer_ring_kv_core::history::{Answer, Cursor, Page, Poll, Query};
+use peer_ring_kv_core::{Action, Command};
 
 use super::*;
 
