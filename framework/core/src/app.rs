@@ -41,13 +41,13 @@ use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-pub use erased::{
-    AppPanic, Apps, DuplicateApp, ErasedApp, Reconciled, Tick, Unanswered, Undecodable, decode,
-    encode,
-};
+pub use erased::{AppPanic, Apps, DuplicateApp, ErasedApp, Reconciled, Tick, Unanswered};
 pub use plan::{Kind, Plan, Reconcile};
 pub use records::siblings::{Context, Sibling, Siblings, SiblingsUnchanged, key_of_sibling};
 pub use records::{Effects, Grant, Records, table_key};
+
+pub use crate::codec::{Undecodable, decode, encode};
+pub use crate::table::groups::Quota;
 
 use crate::key::Key;
 use crate::ring::Definitions;
@@ -269,16 +269,6 @@ macro_rules! compile_codec_once {
             $crate::app::decode(bytes)
         }
     };
-}
-
-/// A limit on the size of a group of records, on each node. At the limit, commands that would add data
-/// to the group are refused. If it is a [cache](App::cache_prefixes), its keys are evicted instead.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Quota {
-    /// The prefixes of the group's keys. None may begin with another, of any group.
-    pub prefixes: Vec<Vec<u8>>,
-    /// The limit on the bytes of keys and values, with 80 more for each record.
-    pub bytes_max: u64,
 }
 
 /// The replicas' replies to one command.

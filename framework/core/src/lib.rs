@@ -118,12 +118,15 @@
 //! |---|---|
 //! | names and numbers | [`id`], [`key`], [`hlc`] |
 //! | data | [`record`], [`ring`], [`view`], [`peer`], [`failure`], [`quorum`], [`clocks`] |
+//! | data that other modules export | `codec`, `entry`, `refusal`, `watermarks`, `replica_counts`, `provenance` |
+//! | a partition's records in memory | `table` |
 //! | deciding the next ring | [`reconfiguration`], [`identity`] |
 //! | commands that decide | [`change`] |
 //! | how records move | [`handoff`] |
 //! | the orders to a disk | [`storage`] |
 //! | the app interface | [`app`], [`service`] |
 //! | the other actors | [`membership`], [`coordinator`], [`replica`] |
+//! | a shard's messages | `shard` |
 //! | a shard's other parts, which are private | `persistence`, `memory`, `repartition` |
 //! | the actors, connected | [`wiring`] |
 //! | test support | [`rare`], [`planted!`], [`panic`](mod@panic) |
@@ -136,8 +139,10 @@ pub mod app;
 pub mod change;
 #[doc(hidden)]
 pub mod clocks;
+mod codec;
 #[doc(hidden)]
 pub mod coordinator;
+mod entry;
 pub mod failure;
 #[doc(hidden)]
 pub mod handoff;
@@ -158,20 +163,26 @@ pub mod peer;
 mod persistence;
 #[doc(hidden)]
 pub mod planted;
+mod provenance;
 pub mod quorum;
 #[doc(hidden)]
 pub mod rare;
 pub mod reconfiguration;
 pub mod record;
+mod refusal;
 mod repartition;
 #[doc(hidden)]
 pub mod replica;
+mod replica_counts;
 pub mod ring;
 pub mod service;
+mod shard;
 mod short;
 #[doc(hidden)]
 pub mod storage;
+mod table;
 pub mod view;
+mod watermarks;
 #[doc(hidden)]
 pub mod wiring;
 

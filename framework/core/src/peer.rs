@@ -5,11 +5,12 @@
 //! A request concerns either one partition or the receiving node itself. [`Request::partition`]
 //! returns which, and so determines the actor that handles it.
 
-use std::cmp::Ordering;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
+
+pub use crate::entry::Entry;
+pub use crate::refusal::Refusal;
 
 use crate::actor::{Instant, Wall};
 use crate::app::Plan;
@@ -20,9 +21,10 @@ use crate::key::Key;
 use crate::reconfiguration::node_status::NodeStatus;
 use crate::reconfiguration::paxos;
 use crate::reconfiguration::witness::Testimony;
-use crate::record::{Freshness, Record, Version};
-use crate::replica::{Branch, Summary, Watermark, Watermarks};
+use crate::record::{Freshness, Version};
 use crate::ring::Ring;
+use crate::table::tree::{Branch, Summary};
+use crate::watermarks::{Watermark, Watermarks};
 
 /// The first wire version that has [casts](Body::Cast).
 pub const CAST_WIRE_MIN: u32 = 6;
@@ -294,15 +296,6 @@ pub struct PageMarks {
     pub checked_fence: Watermark,
 }
 
-/// A table key and its record.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Entry {
-    /// The key in the partition's table: the app's id, then the app's own key.
-    pub key: Bytes,
-    /// The record under it.
-    pub record: Record,
-}
-
 /// The response to a [`Request`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Response {
@@ -380,52 +373,6 @@ impl Response {
     #[must_use]
     pub fn superseded(by: Version) -> Self {
         Self::Superseded { by, reply: None, seen: Bytes::new() }
-    }
-}
-
-/// Why a replica rejects a peer's request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Refusal {
-    /// This node does not own the partition at its epoch.
-    NotOwner,
-    /// The partition's layout changed after the sender's epoch. The sender must learn the new ring.
-    WrongEpoch,
-    /// This replica does not know the sender's ring yet. It may still execute the request if the
-    /// network delivers it twice.
-    Behind,
-    /// The sender writes as primary but is not the primary.
-    NotPrimary,
-    /// This replica started without its data and has not recovered it yet. It has stored the write,
-    /// but does not count toward the quorum.
-    Recovering,
-    /// This node has reached its limit of requests in flight, or of data queued for the requester.
-    /// In the latter case a write may have run: only the reply is refused.
-    Overloaded,
-    /// No such app runs here.
-    UnknownApp,
-    /// The app cannot decode the command, or the command writes under a read-only plan or with a
-    /// stamp that is not credible.
-    BadCommand,
-    /// A record does not have the type that the app expects.
-    UnreadableRecord,
-    /// The app panicked on the command.
-    Panicked,
-    /// The request would add data, and this node has reached its memory limit.
-    OutOfMemory,
-    /// This node has no ring yet.
-    NotReady,
-}
-
-impl Refusal {
-    /// The refusal for a request with layout epoch `theirs` at a replica with layout epoch `ours`;
-    /// `None` if the request may run.
-    #[must_use]
-    pub fn between(theirs: Epoch, ours: Epoch) -> Option<Self> {
-        match theirs.cmp(&ours) {
-            Ordering::Less => Some(Self::WrongEpoch),
-            Ordering::Equal => None,
-            Ordering::Greater => Some(Self::Behind),
-        }
     }
 }
 

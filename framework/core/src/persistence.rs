@@ -9,7 +9,7 @@
 
 mod cache;
 mod gate;
-mod layout;
+pub(crate) mod layout;
 mod loads;
 mod restart;
 
@@ -26,8 +26,8 @@ use crate::id::PartitionId;
 use crate::key::Partitions;
 use crate::replica::{LocalReplicas, ReplicaStore};
 use crate::ring::{Partitioning, Ring};
+use crate::shard::message::ShardOut;
 use crate::storage::Durability;
-use crate::wiring::ShardOut;
 use cache::Cache;
 use gate::{DurabilityGate, HeldMessage};
 use layout::DiskLayout;

@@ -123,6 +123,12 @@ impl<'a> RecordRef<'a> {
     }
 }
 
+/// When a record was last written or touched.
+#[inline]
+pub(crate) fn stamp_of(freshness: Freshness) -> Stamp {
+    freshness.version.stamp.max(freshness.touched)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

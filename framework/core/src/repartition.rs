@@ -18,7 +18,6 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 pub(crate) use batch::Receiver;
-pub use batch::RepartitionBatch;
 
 use crate::actor::Outbox;
 use crate::app::Apps;
@@ -27,7 +26,8 @@ use crate::persistence::Persistence;
 use crate::rare::{Mark, reached};
 use crate::replica::LocalReplicas;
 use crate::ring::Ring;
-use crate::wiring::{ShardIn, ShardOut};
+use crate::shard::batch::RepartitionBatch;
+use crate::shard::message::{ShardIn, ShardOut};
 use sorting::Sorting;
 
 /// A shard's state between two sets of partitions.

@@ -17,18 +17,15 @@ mod close;
 mod collect;
 mod compute;
 mod copying;
-mod counts;
 mod digest;
 mod displaced;
 mod dropped;
 mod eviction;
 mod execute;
 mod generation;
-mod groups;
 mod hints;
 mod lapse;
 mod local;
-mod memory;
 mod message;
 mod metadata;
 mod page;
@@ -38,10 +35,7 @@ mod replied;
 mod room;
 mod suspect;
 mod sweep;
-mod table;
 mod transfer_request;
-mod tree;
-mod watermarks;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -49,37 +43,40 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-pub use checkpoint::{Checkpoint, Provenance, imaged_key};
-pub use counts::ReplicaCounts;
+pub use checkpoint::imaged_key;
 pub use digest::digest;
-pub(crate) use displaced::Displaced;
 pub use generation::Loss;
-pub use groups::Groups;
 pub(crate) use local::LocalReplicas;
-pub(crate) use memory::{Grid, Latest, Part};
-pub use memory::{MemoryTable, Packed, PartedTable};
 pub use message::{
     ExecutedAndReplicated, Generation, In, Leader, Origin, Out, PageSource, TransferRequest, Wants,
 };
 pub use metadata::{Heritage, ReplicaMetadata};
-pub use page::{PAGE_BYTES_MAX, PAGE_RECORDS_MAX, bytes_in};
 pub use pull::PullState;
 pub use room::{Pressure, Room};
-pub use table::{
+
+pub use crate::provenance::{Checkpoint, Provenance};
+pub use crate::replica_counts::ReplicaCounts;
+pub use crate::table::groups::Groups;
+pub use crate::table::memory::{MemoryTable, Packed, PartedTable};
+pub use crate::table::page_size::{PAGE_BYTES_MAX, PAGE_RECORDS_MAX, bytes_in};
+pub use crate::table::tree::{Branch, FANOUT, HashTree, Summary};
+pub use crate::table::{
     CacheMiss, HeldRecord, HeldValue, Replaces, SLOTS, Table, TableStats, Visit, slot,
 };
-pub use tree::{Branch, FANOUT, HashTree, Summary};
-pub use watermarks::{Lag, Watermark, Watermarks};
+pub use crate::watermarks::{Lag, Watermark, Watermarks};
 
 use crate::actor::{Actor, Instant, Now, Outbox, earliest};
 use crate::app::{Apps, Effects};
 use crate::change::{Batch, ChangeRequest, Snapshot, Step};
+use crate::entry::Entry;
 use crate::id::{Epoch, NodeId, PartitionId, RequestId, Seat};
-use crate::peer::{Entry, PageMarks, Refusal, Request, Response};
+use crate::peer::{PageMarks, Request, Response};
 use crate::rare::{Mark, reached, switched_on};
 use crate::record::RecordRef;
+use crate::refusal::Refusal;
 use crate::ring::Ring;
 use crate::storage::{Change, PersistedPlace};
+use crate::table::displaced::Displaced;
 use accept::Acceptor;
 use checkpoint::Checkpointer;
 use collect::Collector;

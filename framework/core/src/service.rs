@@ -21,9 +21,9 @@ use bytes::Bytes;
 
 use crate::actor::{Actor, Outbox};
 use crate::app::App;
+use crate::entry::Entry;
 use crate::failure::Failure;
 use crate::id::Seat;
-use crate::peer::Entry;
 use crate::view::View;
 
 /// An actor that each node runs. Its outputs are [`Out`], or a type of its own that converts to that.

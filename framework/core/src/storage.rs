@@ -12,11 +12,11 @@ use bytes::Bytes;
 
 pub use crate::persistence::{MetadataKey, after_gap};
 
+use crate::entry::Entry;
 use crate::id::PartitionId;
 use crate::key::Partitions;
-use crate::peer::Entry;
 use crate::record::Record;
-use crate::replica::ReplicaCounts;
+use crate::replica_counts::ReplicaCounts;
 
 /// When a replica's data counts as persisted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -10,24 +10,18 @@ mod control;
 mod former;
 mod shard;
 
-pub use control::{Control, ControlIn, ControlOut, ControlSettings};
+pub use control::{Control, ControlIn, ControlOut};
 pub use former::{Parcel, ShelfKey, after_gap};
-pub use shard::{Owned, Shard, ShardIn, ShardOut, ShardSettings};
+pub use shard::{Owned, Shard};
 
-pub use crate::repartition::RepartitionBatch;
+pub use crate::reconfiguration::reconfigurator::control_settings::ControlSettings;
+pub use crate::shard::batch::RepartitionBatch;
+pub use crate::shard::message::{ShardIn, ShardOut, ShardSettings};
+pub use crate::shard::shard_of;
 
-use crate::id::{ActorId, PartitionId};
+use crate::id::ActorId;
 use crate::key::Partitions;
 use crate::peer::{Body, Message};
-
-/// Which shard of a node with `shards` of them has the replica of `partition`, and coordinates
-/// the commands for its keys.
-#[must_use]
-#[expect(clippy::cast_possible_truncation, reason = "less than `shards`")]
-pub fn shard_of(partition: PartitionId, shards: u8) -> u8 {
-    assert!(shards > 0, "a node has at least one shard");
-    (partition.0 % u16::from(shards)) as u8
-}
 
 /// Which actor of a node with `shards` shards takes a peer's message.
 #[must_use]

@@ -5,18 +5,20 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use bytes::Bytes;
-use serde::Serialize;
-use serde::de::DeserializeOwned;
 use thiserror::Error;
 
-use crate::app::{Answers, App, Grant, Plan, Quota, Reconcile, Records, table_key};
+use crate::app::{Answers, App, Grant, Plan, Reconcile, Records, table_key};
+use crate::codec::Undecodable;
+use crate::entry::Entry;
 use crate::id::{AppId, NamespaceId};
 use crate::key::Key;
 use crate::panic::text_of;
-use crate::peer::{Entry, Refusal};
+use crate::refusal::Refusal;
 use crate::ring::Definitions;
+use crate::table::groups::Quota;
+use crate::table::positions::{self, AppPositions};
 
-/// An app whose commands and replies are bytes in [`encode`]'s format.
+/// An app whose commands and replies are bytes in [`encode`](crate::app::encode)'s format.
 pub trait ErasedApp: Send {
     /// Its name.
     fn name(&self) -> &'static str;
@@ -122,11 +124,6 @@ pub struct Tick {
 
 /// The result of merging several replies.
 pub type Reconciled = Result<Bytes, Undecodable>;
-
-/// The bytes cannot be decoded as the expected type.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("not decodable")]
-pub struct Undecodable;
 
 /// An app's panic during a command. The command's writes were discarded.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -360,19 +357,13 @@ impl Apps {
     /// The position of the record under a table key. If its app does not tell, it is that of the key.
     #[must_use]
     pub fn position(&self, table_key: &[u8]) -> Key {
-        let (app, key) = table_key.split_first_chunk().unwrap_or((&[0; 4], table_key));
-        let position = self.get(AppId(u32::from_be_bytes(*app))).and_then(ErasedApp::position);
-        let told = position.and_then(|position| catch_unwind(|| position(key)).ok());
-        told.unwrap_or_else(|| Key::new(key))
+        positions::position(table_key, |app| self.get(app)?.position())
     }
 
     /// Whether the record under a table key is [unplaced](App::UNPLACED).
     #[must_use]
     pub fn is_unplaced(&self, table_key: &[u8]) -> bool {
-        table_key.split_first_chunk().is_some_and(|(app, key)| {
-            let prefix = self.get(AppId(u32::from_be_bytes(*app))).and_then(ErasedApp::unplaced);
-            prefix.is_some_and(|prefix| key.starts_with(prefix))
-        })
+        positions::is_unplaced(table_key, |app| self.get(app)?.unplaced())
     }
 
     /// The app of the record under a table key, and its namespace if the app [tells](App::namespace_of_record) it.
@@ -558,6 +549,16 @@ impl Clone for Apps {
     }
 }
 
+impl From<&Apps> for AppPositions {
+    fn from(apps: &Apps) -> Self {
+        let apps = apps.0.iter();
+        Self {
+            positions: apps.clone().filter_map(|(id, app)| Some((*id, app.position()?))).collect(),
+            unplaced: apps.filter_map(|(id, app)| Some((*id, app.unplaced()?))).collect(),
+        }
+    }
+}
+
 /// Two apps have the same name or the same name hash.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("the app name {name:?} is taken by, or has the same hash as, {held:?}")]
@@ -568,40 +569,11 @@ pub struct DuplicateApp {
     pub held: &'static str,
 }
 
-/// Most commands and replies are this small. They are encoded on the stack, and others are measured first.
-const USUAL_BYTES: usize = 256;
-
-/// The bytes of a command, reply or value: postcard, a compact positional format.
-///
-/// # Panics
-/// When the type's own `Serialize` fails, which derived ones do not.
-#[must_use]
-pub fn encode<T: Serialize>(value: &T) -> Bytes {
-    if let Ok(bytes) = postcard::to_slice(value, &mut [0; USUAL_BYTES]) {
-        return Bytes::copy_from_slice(bytes);
-    }
-    let size = postcard::serialize_with_flavor(value, postcard::ser_flavors::Size::default());
-    let bytes = size.and_then(|size| postcard::to_extend(value, Vec::with_capacity(size)));
-    bytes.expect("a derived Serialize does not fail").into()
-}
-
-/// Decodes the output of [`encode`].
-///
-/// # Errors
-/// [`Undecodable`] when the bytes are not exactly one `T`.
-pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Undecodable> {
-    match postcard::take_from_bytes(bytes) {
-        Ok((value, [])) => Ok(value),
-        Ok(_) | Err(_) => Err(Undecodable),
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use proptest::prelude::*;
-
     use super::*;
     use crate::app::{Plan, Records};
+    use crate::codec::encode;
     use crate::key::Key;
     use crate::sample::{self, Notes};
 
@@ -680,24 +652,5 @@ mod tests {
     #[test]
     fn every_copy_has_all_apps() {
         assert!(sample::apps().clone().get(AppId::of(sample::APP)).is_some());
-    }
-
-    #[test]
-    fn bytes_beyond_the_value_are_refused() {
-        assert_eq!(decode::<u8>(&[1]), Ok(1));
-        assert_eq!(decode::<u8>(&[1, 2]), Err(Undecodable));
-        assert_eq!(decode::<u8>(&[]), Err(Undecodable));
-    }
-
-    proptest! {
-        #[test]
-        fn what_was_encoded_is_decoded(value in any::<(u64, String, Option<Vec<u8>>)>()) {
-            prop_assert_eq!(decode(&encode(&value)), Ok(value));
-        }
-
-        #[test]
-        fn noise_is_refused_or_read(noise in any::<Vec<u8>>()) {
-            let _ = decode::<(String, Vec<String>)>(&noise);
-        }
     }
 }

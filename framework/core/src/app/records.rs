@@ -19,14 +19,17 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::actor::Wall;
-use crate::app::{Undecodable, decode, encode, seen};
+use crate::app::seen;
+use crate::codec::{Undecodable, decode, encode};
+use crate::entry::Entry;
 use crate::hlc::Stamp;
 use crate::id::{AppId, Epoch, PartitionId};
 use crate::key::Partitions;
-use crate::peer::Entry;
 use crate::rare::{Mark, reached};
 use crate::record::{Freshness, Record, RecordRef, Version};
-use crate::replica::{CacheMiss, Displaced, HeldRecord, Table, Watermark, Watermarks};
+use crate::table::displaced::Displaced;
+use crate::table::{CacheMiss, HeldRecord, Table};
+use crate::watermarks::{Watermark, Watermarks};
 
 /// What a command is allowed to do to records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

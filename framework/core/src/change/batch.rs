@@ -5,9 +5,10 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::change::Receipt;
+use crate::entry::Entry;
 use crate::hlc::Stamp;
-use crate::peer::Entry;
-use crate::replica::{PAGE_BYTES_MAX, PAGE_RECORDS_MAX, Watermark, bytes_in};
+use crate::table::page_size::{PAGE_BYTES_MAX, PAGE_RECORDS_MAX, bytes_in};
+use crate::watermarks::Watermark;
 
 /// From this size on, a message takes so long that the usual waits do not apply to it.
 pub(crate) const BULKY_BYTES: u64 = 1 << 20;

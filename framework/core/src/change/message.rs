@@ -6,10 +6,10 @@ use bytes::Bytes;
 
 use crate::actor::Wall;
 use crate::change::{Ballot, Batch, Slot, Ticket};
+use crate::entry::Entry;
 use crate::id::PartitionId;
-use crate::peer::Entry;
 use crate::record::Freshness;
-use crate::replica::Watermark;
+use crate::watermarks::Watermark;
 
 /// A proposer's request to an acceptor.
 #[derive(Clone, Debug, PartialEq, Eq)]

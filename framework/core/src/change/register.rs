@@ -8,9 +8,11 @@ use crate::actor::Instant;
 use crate::change::{Ballot, Batch, Previous, Receipts, Slot};
 use crate::hlc::Stamp;
 use crate::id::RequestId;
+use crate::provenance::Provenance;
 use crate::record::Version;
-use crate::replica::{Provenance, ReplicaCounts, Watermark};
+use crate::replica_counts::ReplicaCounts;
 use crate::short::ShortBytes;
+use crate::watermarks::Watermark;
 
 /// The first byte of persisted registers.
 const FORMAT: u8 = 1;
@@ -241,7 +243,8 @@ impl Registers {
     /// Decodes what is persisted after the [watermarks](crate::replica::Watermarks::encode) in `value`.
     #[must_use]
     pub fn decode(mut value: &[u8]) -> (Self, Provenance) {
-        let Some([FORMAT, rest @ ..]) = crate::replica::Watermarks::take(&mut value).map(|_| value)
+        let Some([FORMAT, rest @ ..]) =
+            crate::watermarks::Watermarks::take(&mut value).map(|_| value)
         else {
             return Default::default();
         };

@@ -6,10 +6,11 @@ use bytes::Bytes;
 
 use crate::actor::Wall;
 use crate::change::{Ballot, Check, Slot};
+use crate::entry::Entry;
 use crate::hlc::Stamp;
 use crate::id::AppId;
-use crate::peer::{Entry, Refusal};
 use crate::record::Version;
+use crate::refusal::Refusal;
 
 /// A proposer's request to the local replica.
 #[derive(Debug)]

@@ -11,8 +11,9 @@ use crate::coordinator::op::{Again, Client, Op, Stage};
 use crate::coordinator::{Ask, Coordinator, Handed, Out};
 use crate::failure::Failure;
 use crate::id::{Epoch, PartitionId, Seat};
-use crate::peer::{Refusal, Response};
+use crate::peer::Response;
 use crate::quorum::{Need, Quorums, Replicas};
+use crate::refusal::Refusal;
 use crate::ring::Ring;
 
 impl Coordinator {

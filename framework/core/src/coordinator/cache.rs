@@ -8,8 +8,9 @@ use crate::actor::Outbox;
 use crate::app::seen;
 use crate::coordinator::op::{Op, ReplicaAnswer};
 use crate::coordinator::{Coordinator, Out};
+use crate::entry::Entry;
 use crate::id::PartitionId;
-use crate::peer::{Entry, Request};
+use crate::peer::Request;
 use crate::record::Freshness;
 
 impl Coordinator {

@@ -21,10 +21,11 @@ use crate::coordinator::op::{Again, Forward, Op, Stage, is_about_the_ring};
 use crate::coordinator::{Coordinator, Out, Verdict};
 use crate::failure::Failure;
 use crate::id::{RequestId, Seat};
-use crate::peer::{GivenStamp, Refusal, Request, Response};
+use crate::peer::{GivenStamp, Request, Response};
 use crate::quorum::{Need, Replicas};
 use crate::rare::{Mark, reached};
 use crate::record::Version;
+use crate::refusal::Refusal;
 use crate::view::PeerState;
 
 impl Coordinator {

@@ -6,11 +6,13 @@ use bytes::Bytes;
 
 use crate::app::{AppPanic, Plan};
 use crate::change::{Relayed, Task, TaskResult};
+use crate::entry::Entry;
 use crate::failure::Failure;
 use crate::id::{AppId, CallerId, Epoch, NamespaceId, PartitionId, RequestId, Seat};
 use crate::key::Key;
-use crate::peer::{Entry, GivenStamp, Refusal, Request, Response};
+use crate::peer::{GivenStamp, Request, Response};
 use crate::record::Version;
+use crate::refusal::Refusal;
 use crate::replica;
 use crate::view::View;
 

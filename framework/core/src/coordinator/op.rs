@@ -23,8 +23,9 @@ use crate::coordinator::change::Change;
 use crate::failure::Failure;
 use crate::id::{AppId, CallerId, Epoch, NamespaceId, PartitionId, RequestId, Seat};
 use crate::key::Key;
-use crate::peer::{GivenStamp, Refusal};
+use crate::peer::GivenStamp;
 use crate::quorum::{Quorums, Replicas};
+use crate::refusal::Refusal;
 
 /// The client waiting for the outcome.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -28,10 +28,12 @@ use crate::actor::{Now, Outbox};
 use crate::app::Kind;
 use crate::coordinator::op::{Again, Client, Op, Replicate, Stage, is_about_the_ring};
 use crate::coordinator::{Coordinator, Out, Verdict};
+use crate::entry::Entry;
 use crate::id::{RequestId, Seat};
-use crate::peer::{Entry, Refusal, Request, Response};
+use crate::peer::{Request, Response};
 use crate::quorum::{Replicas, Tally};
 use crate::rare::{Mark, reached};
+use crate::refusal::Refusal;
 use crate::replica::{ExecutedAndReplicated, Leader};
 use crate::view::PeerState;
 

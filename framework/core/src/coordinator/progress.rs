@@ -8,8 +8,9 @@ use crate::coordinator::op::{Again, Op, Stage};
 use crate::coordinator::{Coordinator, Out, owner, proposers, repair, seal};
 use crate::failure::Failure;
 use crate::id::{RequestId, Seat};
-use crate::peer::{Refusal, Response};
+use crate::peer::Response;
 use crate::rare::{Mark, reached, switched_on};
+use crate::refusal::Refusal;
 
 /// What an answer means for the operation it belongs to.
 pub(super) enum Verdict {

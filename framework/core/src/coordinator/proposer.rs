@@ -27,13 +27,15 @@ use crate::change::{Ballot, Batch, Previous, Receipts, Slot, Snapshot, Step, Tas
 use crate::coordinator::begin::replicas_of;
 use crate::coordinator::latency::Patience;
 use crate::coordinator::proposers::{Out, Outcome, RegisterId, Waiting};
+use crate::entry::Entry;
 use crate::id::{Epoch, NodeId, RequestId, RequestIds, Seat};
-use crate::peer::{Entry, Refusal, Response};
+use crate::peer::Response;
 use crate::quorum::{Need, Quorums, Replicas, Tally};
 use crate::rare::{Mark, reached};
-use crate::replica::Watermark;
+use crate::refusal::Refusal;
 use crate::ring::Ring;
 use crate::view::Health;
+use crate::watermarks::Watermark;
 pub(super) use batch::LongReplies;
 use batch::{Checking, Taken};
 use rivalry::Rivalry;

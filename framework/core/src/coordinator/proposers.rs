@@ -9,9 +9,11 @@ use crate::actor::{Actor, Instant, Now, Outbox, earliest};
 use crate::change::{Batch, Command, Task, TaskResult, Ticket};
 use crate::coordinator::latency::Patience;
 use crate::coordinator::proposer::{Context, LongReplies, Proposer};
+use crate::entry::Entry;
 use crate::id::{ActorId, NodeId, PartitionId, RequestId, RequestIds, Seat};
-use crate::peer::{Entry, Refusal, Request, Response};
+use crate::peer::{Request, Response};
 use crate::quorum::{Replicas, Tally};
+use crate::refusal::Refusal;
 use crate::view::View;
 
 /// Identifies a register: its partition and its replica count.

@@ -14,10 +14,11 @@ use crate::coordinator::op::{Again, Op, Read, ReplicaAnswer, Stage};
 use crate::coordinator::repair::{needless, stale_replicas};
 use crate::coordinator::{Coordinator, Out, Verdict};
 use crate::id::RequestId;
-use crate::peer::{Execute, Refusal, Request, Response};
+use crate::peer::{Execute, Request, Response};
 use crate::quorum::{Replicas, Tally, Wanting};
 use crate::rare::{Mark, reached, switched_on};
 use crate::record::Freshness;
+use crate::refusal::Refusal;
 
 impl Coordinator {
     pub(super) fn begin_read(

@@ -22,8 +22,9 @@ use crate::coordinator::op::{Again, Client, Op, Relay, Stage, is_about_the_ring}
 use crate::coordinator::{Coordinator, Out, Verdict};
 use crate::failure::Failure;
 use crate::id::{PartitionId, RequestId, Seat};
-use crate::peer::{Refusal, Response};
+use crate::peer::Response;
 use crate::rare::{Mark, reached};
+use crate::refusal::Refusal;
 use crate::view::PeerState;
 
 /// How long a silent owner is avoided, unless it answers. By then the probes have judged it.

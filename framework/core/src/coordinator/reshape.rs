@@ -10,7 +10,7 @@ use crate::coordinator::op::Op;
 use crate::id::{ActorId, PartitionId};
 use crate::rare::{Mark, reached};
 use crate::ring::Ring;
-use crate::wiring::shard_of;
+use crate::shard::shard_of;
 
 impl Coordinator {
     /// Sets the number of shards of its node.

@@ -12,8 +12,9 @@ use smallvec::SmallVec;
 use crate::actor::{Instant, Now, Outbox};
 use crate::coordinator::op::Op;
 use crate::coordinator::{Coordinator, Out};
+use crate::entry::Entry;
 use crate::id::{Epoch, PartitionId, RequestId, Seat};
-use crate::peer::{Entry, Request};
+use crate::peer::Request;
 
 /// The maximum number of writes whose confirmations are awaited.
 const WRITES_MAX: usize = 1_024;

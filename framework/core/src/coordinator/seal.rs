@@ -14,10 +14,11 @@ use crate::actor::Outbox;
 use crate::coordinator::op::{Again, Op, Stage};
 use crate::coordinator::{Coordinator, Out, Verdict};
 use crate::id::{Epoch, RequestId};
-use crate::peer::{Refusal, Request, Response};
+use crate::peer::{Request, Response};
 use crate::quorum::{Need, Quorums, Tally};
 use crate::rare::{Mark, reached};
-use crate::replica::ReplicaCounts;
+use crate::refusal::Refusal;
+use crate::replica_counts::ReplicaCounts;
 use crate::ring::Ring;
 
 /// For each partition, the latest layout confirmed by a majority of its owners, and the replica

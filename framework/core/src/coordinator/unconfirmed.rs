@@ -16,8 +16,9 @@ use crate::actor::{Instant, Now, Outbox};
 use crate::coordinator::Out;
 use crate::coordinator::op::{Op, Replicate, Stage, Write};
 use crate::id::{PartitionId, RequestId, Seat};
-use crate::peer::{Refusal, Response};
+use crate::peer::Response;
 use crate::quorum::{Replicas, Tally};
+use crate::refusal::Refusal;
 use crate::view::{Health, PeerState};
 
 /// Maximum number of writes awaiting confirmation. Further writes count as missed at once.

@@ -27,10 +27,11 @@ use crate::coordinator::{Coordinator, Out, Verdict};
 use crate::failure::Failure;
 use crate::hlc::Stamp;
 use crate::id::{RequestId, Seat};
-use crate::peer::{Execute, Refusal, Request, Response};
+use crate::peer::{Execute, Request, Response};
 use crate::quorum::{Need, Replicas, Tally, WriteState};
 use crate::rare::{Mark, reached};
 use crate::record::Version;
+use crate::refusal::Refusal;
 
 impl Coordinator {
     /// Sends the write to all replicas, with the stamp that it has or a new one, and stores it until

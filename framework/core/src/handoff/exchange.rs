@@ -21,8 +21,9 @@ use crate::actor::{Actor, Instant, Now, Outbox};
 use crate::handoff::transfer::{Counters, Page, Pages, Settings};
 use crate::id::{ActorId, Epoch, NodeId, PartitionId, RequestId, RequestIds, Seat};
 use crate::peer::Response;
-use crate::replica::{PullState, TransferRequest, bytes_in};
+use crate::replica::{PullState, TransferRequest};
 use crate::ring::Ring;
+use crate::table::page_size::bytes_in;
 use crate::view::{Health, PeerState};
 
 /// Maximum number of requests in flight. Their work delays the commands that queue behind them.

@@ -70,7 +70,8 @@ use crate::actor::{Actor, Instant, Now, Outbox};
 use crate::handoff::transfer::{Counters, Page, Pages, RETRY_PAUSE, Settings, Transfer, Waits};
 use crate::id::{ActorId, NodeId, PartitionId, RequestId, RequestIds, Seat};
 use crate::quorum::REPLICAS_MAX;
-use crate::replica::{ReplicaCounts, TransferRequest, Wants};
+use crate::replica::{TransferRequest, Wants};
+use crate::replica_counts::ReplicaCounts;
 use crate::ring::Ring;
 use work::{Waited, Work};
 

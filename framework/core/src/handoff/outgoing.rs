@@ -32,8 +32,9 @@ use crate::handoff::transfer::{
     Counters, Page, Pages, RETRY_PAUSE, Settings, Transfer, Waits, rest_after,
 };
 use crate::id::{ActorId, NodeId, PartitionId, RequestId, RequestIds, Seat};
-use crate::peer::{Refusal, Response};
+use crate::peer::Response;
 use crate::rare::{Mark, reached};
+use crate::refusal::Refusal;
 use crate::replica::TransferRequest;
 use crate::ring::Ring;
 use crate::view::Health;

@@ -10,10 +10,12 @@ use std::time::Duration;
 
 use crate::actor::{Actor, Instant, Now, Outbox};
 use crate::id::{ActorId, NodeId, PartitionId, RequestId, RequestIds, Seat};
-use crate::peer::{Refusal, Request, Response, Summarize};
-use crate::replica::{Branch, Watermark, Watermarks};
+use crate::peer::{Request, Response, Summarize};
+use crate::refusal::Refusal;
 use crate::ring::{Member, Ring};
+use crate::table::tree::Branch;
 use crate::view::{Health, PeerState};
+use crate::watermarks::{Watermark, Watermarks};
 
 /// The pause before a member is asked again.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);

@@ -5,9 +5,9 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::actor::{Instant, Now};
+use crate::entry::Entry;
 use crate::id::PartitionId;
 use crate::memory::Memory;
-use crate::peer::Entry;
 use crate::rare::{Mark, switched_on};
 use crate::replica::{LocalReplicas, ReplicaStore};
 

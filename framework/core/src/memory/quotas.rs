@@ -6,8 +6,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::app::{Apps, Quota};
-use crate::replica::{Groups, ReplicaStore};
+use crate::app::Apps;
+use crate::replica::ReplicaStore;
+use crate::table::groups::{Groups, Quota};
 
 /// A shard's quotas, and how much of each is used.
 pub(super) struct Quotas {

@@ -16,8 +16,8 @@ use crate::actor::{Instant, Outbox};
 use crate::coordinator;
 use crate::peer::{Body, Message, Request, Response};
 use crate::reconfiguration::node_status::Report;
+use crate::shard::message::ShardOut;
 use crate::storage::{Change, Durability, Order};
-use crate::wiring::ShardOut;
 
 /// Maximum number of waiting messages. While the disk is stalled, further responses are dropped.
 /// The replica appears silent to the requesters either way.

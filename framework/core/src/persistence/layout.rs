@@ -26,9 +26,11 @@ use crate::app::Apps;
 use crate::id::{Epoch, NodeId, PartitionId};
 use crate::key::Partitions;
 use crate::record::{Freshness, Record};
-use crate::replica::{ReplicaCounts, ReplicaMetadata, ReplicaStore, Watermarks, imaged_key};
+use crate::replica::{ReplicaMetadata, ReplicaStore, imaged_key};
+use crate::replica_counts::ReplicaCounts;
 use crate::ring::{Partitioning, Ring};
 use crate::storage::{Change, PersistedPlace};
+use crate::watermarks::Watermarks;
 
 const FORMAT: u8 = 1;
 const KEY_BYTES: usize = 3;
@@ -319,7 +321,7 @@ mod tests {
             [ReplicaMetadata::decode(&after_gap(b"", &own).unwrap()).unwrap(), doubted.metadata]
         {
             assert_eq!(it.marks, Watermarks { complete: Watermark::NONE, ..marks });
-            let crate::replica::Provenance { generation, checkpoint, deleted_below, .. } =
+            let crate::provenance::Provenance { generation, checkpoint, deleted_below, .. } =
                 it.provenance;
             assert_eq!(
                 (generation, checkpoint, deleted_below),

@@ -19,9 +19,10 @@ use crate::peer::Request;
 use crate::persistence::Persistence;
 use crate::persistence::cache::Cache;
 use crate::rare::{Mark, reached};
-use crate::replica::{self, CacheMiss, Leader, LocalReplicas, Origin, TransferRequest};
+use crate::replica::{self, Leader, LocalReplicas, Origin, TransferRequest};
+use crate::shard::message::ShardOut;
 use crate::storage::{Load, Loaded};
-use crate::wiring::ShardOut;
+use crate::table::CacheMiss;
 
 /// Maximum number of requests per shard that wait for the disk. Further requests are rejected.
 const WAITING_MAX: usize = 16_384;

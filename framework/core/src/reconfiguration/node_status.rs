@@ -1,7 +1,7 @@
 //! The status that a node sends to every peer, on each change and periodically.
 
 use crate::id::{ClusterId, Epoch, PartitionId, Seat};
-use crate::replica::ReplicaCounts;
+use crate::replica_counts::ReplicaCounts;
 use crate::ring::Member;
 
 /// A node's self-reported status.

@@ -8,6 +8,7 @@
 //! A node without a ring waits to receive one. If no node has a ring and the expected number of
 //! nodes see each other, one of them founds the cluster. `founding` explains when that is safe.
 
+pub(crate) mod control_settings;
 mod founding;
 mod housekeeping;
 mod judge;
@@ -41,9 +42,9 @@ use crate::reconfiguration::policy::{
     self, Change, History, OrderRefused, Past, PeerStatuses, Plan,
 };
 use crate::reconfiguration::witness::{Reading, Witness};
-use crate::replica::ReplicaCounts;
+use crate::replica_counts::ReplicaCounts;
 use crate::ring::{Definitions, Member, Ring};
-use crate::wiring::ControlSettings;
+use control_settings::ControlSettings;
 use orders::Waiting;
 use say::SentStatuses;
 use steer::PendingChange;

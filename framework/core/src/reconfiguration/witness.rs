@@ -29,7 +29,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::actor::{Instant, Wall, earliest};
-use crate::app::encode;
+use crate::codec::encode;
 use crate::id::{Epoch, NodeId, Seat};
 use crate::ring::Ring;
 pub use runs::{Reading, Runs};

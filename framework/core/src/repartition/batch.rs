@@ -5,58 +5,21 @@ use std::sync::Arc;
 
 use crate::actor::{Now, Outbox};
 use crate::app::Apps;
-use crate::id::{Epoch, PartitionId};
+use crate::id::PartitionId;
 use crate::key::{Key, Partitions};
 use crate::persistence::{MetadataIndex, Persistence, StoredReplicaMetadata};
-use crate::replica::{
-    Grid, LocalReplicas, Packed, Part, PartedTable, ReplicaMetadata, ReplicaStore, Table,
-    imaged_key,
-};
+use crate::replica::{LocalReplicas, ReplicaMetadata, ReplicaStore, imaged_key};
 use crate::ring::{Ring, Tenure};
+use crate::shard::batch::{RepartitionBatch, Share};
+use crate::shard::message::ShardOut;
+use crate::shard::shard_of;
 use crate::storage::PersistedPlace;
-use crate::wiring::{ShardOut, shard_of};
+use crate::table::Table;
+use crate::table::memory::{Grid, PartedTable};
 
 /// Each part of a split partition gets all its receipts, since those name no key. All parts together get at most so many
 /// of one origin. A command with an earlier ticket that is still in flight then ends in doubt.
 const RECEIPT_COPIES_MAX: usize = 16_384;
-
-/// What one shard gives another when their partitions change.
-#[derive(Debug)]
-pub struct RepartitionBatch {
-    /// The shard that gives it.
-    pub from: u8,
-    /// The epoch of the ring that it is for.
-    epoch: Epoch,
-    /// The records of the receiver's partitions.
-    records: BTreeMap<PartitionId, Share>,
-    /// The state of all the giver's replicas, and what it has found on its disk.
-    metadata: Arc<[StoredReplicaMetadata]>,
-    /// The giver's disk partitions that are damaged.
-    damaged: Vec<PartitionId>,
-}
-
-/// The records of one new partition.
-#[derive(Debug, Default)]
-struct Share {
-    /// Those that were sorted in advance, by their old partition.
-    parts: Vec<(PartitionId, Part)>,
-    /// The others, in sorted runs.
-    loose: Vec<Packed>,
-}
-
-impl RepartitionBatch {
-    /// Moves its contents into a new batch.
-    #[must_use]
-    pub fn take(&mut self) -> Self {
-        let (records, damaged) =
-            (std::mem::take(&mut self.records), std::mem::take(&mut self.damaged));
-        Self { records, damaged, metadata: Arc::clone(&self.metadata), ..*self }
-    }
-
-    pub(super) fn is_for(&self, ring: &Ring) -> bool {
-        self.epoch == ring.epoch()
-    }
-}
 
 /// Takes all records out of `replicas`. Returns the batch of each shard under `ring`, in order.
 pub(super) fn divide(

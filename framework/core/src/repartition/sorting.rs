@@ -6,8 +6,9 @@ use std::time::Duration;
 use crate::actor::{Instant, Now};
 use crate::rare::{Mark, switched_on};
 use crate::repartition::Repartitioning;
-use crate::replica::{Grid, LocalReplicas};
+use crate::replica::LocalReplicas;
 use crate::ring::Ring;
+use crate::table::memory::Grid;
 
 /// The records that one turn moves, and the pause for clients before the next.
 const TURN_RECORDS_MAX: usize = 1_024;

@@ -10,11 +10,15 @@ use crate::change::{
     Accepting, Batch, ChangeRequest, Previous, ReadVote, Register, Registers, Slot, Snapshot, Step,
     Vote, Voted,
 };
+use crate::entry::Entry;
 use crate::id::{Epoch, RequestId};
-use crate::peer::{Entry, Refusal, Response};
+use crate::peer::Response;
 use crate::rare::{Mark, reached};
+use crate::refusal::Refusal;
 use crate::replica::page::Page;
-use crate::replica::{CacheMiss, NotDone, Origin, Out, ReplicaStore, Room, Watermark, changes};
+use crate::replica::{NotDone, Origin, Out, ReplicaStore, Room, changes};
+use crate::table::CacheMiss;
+use crate::watermarks::Watermark;
 
 /// An acceptor has an empty batch decided when one batch stays undecided for once to twice this time.
 const SETTLE_AFTER: Duration = Duration::from_millis(500);

@@ -3,18 +3,17 @@
 use bytes::Bytes;
 
 use crate::change::Register;
+use crate::entry::Entry;
 use crate::hlc::Stamp;
 use crate::id::Epoch;
-use crate::peer::{Entry, Refusal};
+use crate::provenance::Checkpoint;
 use crate::rare::{Mark, reached};
-use crate::record::{Freshness, Record, RecordRef};
+use crate::record::{Freshness, Record, RecordRef, stamp_of};
+use crate::refusal::Refusal;
 use crate::replica::accept::Acceptor;
-use crate::replica::checkpoint::stamp_of;
-use crate::replica::{
-    BUFFERED_RECORDS_MAX, Checkpoint, ReplicaMetadata, ReplicaStore, Watermark, Watermarks,
-    imaged_key, replaces,
-};
+use crate::replica::{BUFFERED_RECORDS_MAX, ReplicaMetadata, ReplicaStore, imaged_key, replaces};
 use crate::storage::{Change, PersistedPlace};
+use crate::watermarks::{Watermark, Watermarks};
 
 impl ReplicaStore {
     /// Starts tracking changes for [`ReplicaStore::take_changes`].

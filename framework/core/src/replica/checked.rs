@@ -11,10 +11,11 @@ use bytes::Bytes;
 
 use crate::actor::Now;
 use crate::change::{Check, Checked};
+use crate::entry::Entry;
 use crate::hlc::Stamp;
-use crate::peer::Entry;
 use crate::record::Version;
-use crate::replica::{NotDone, Origin, ReplicaStore, Watermark};
+use crate::replica::{NotDone, Origin, ReplicaStore};
+use crate::watermarks::Watermark;
 
 impl ReplicaStore {
     pub(super) fn check_reads(&mut self, now: Now, check: &Check) -> Result<Checked, NotDone> {

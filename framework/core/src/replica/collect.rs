@@ -47,12 +47,14 @@ use bytes::Bytes;
 
 use crate::actor::{Instant, Now, Outbox, earliest};
 use crate::change::{Batch, Register};
+use crate::entry::Entry;
 use crate::hlc::Stamp;
 use crate::id::{Epoch, Seat};
-use crate::peer::Entry;
 use crate::rare::{Mark, reached};
 use crate::record::{Freshness, RecordRef};
-use crate::replica::{HeldRecord, Origin, Out, ReplicaStore, Watermark, Watermarks};
+use crate::replica::{Origin, Out, ReplicaStore};
+use crate::table::HeldRecord;
+use crate::watermarks::{Watermark, Watermarks};
 
 /// The number of tombstones examined in one step of a removal, and the pause between steps.
 const STEP_RECORDS_MAX: usize = 4096;

@@ -5,15 +5,14 @@ use bytes::Bytes;
 use crate::actor::{Now, Outbox};
 use crate::app::{Grant, seen};
 use crate::change::{Command, Computed, Job, Ran, Task, TaskResult};
-use crate::peer::{Entry, Refusal};
+use crate::entry::Entry;
 use crate::rare::{Mark, reached};
 use crate::record::Version;
+use crate::refusal::Refusal;
 use crate::replica::execute::Run;
 use crate::replica::page::Page;
-use crate::replica::{
-    BUFFERED_RECORDS_MAX, NotDone, Origin, Out, PAGE_BYTES_MAX, PAGE_RECORDS_MAX, ReplicaStore,
-    bytes_in,
-};
+use crate::replica::{BUFFERED_RECORDS_MAX, NotDone, Origin, Out, ReplicaStore};
+use crate::table::page_size::{PAGE_BYTES_MAX, PAGE_RECORDS_MAX, bytes_in};
 
 /// Why a command is not part of a batch.
 enum Skipped {

@@ -10,11 +10,13 @@ use bytes::Bytes;
 
 use crate::actor::{Now, Outbox};
 use crate::change::{Slot, Snapshot};
+use crate::entry::Entry;
 use crate::id::Epoch;
-use crate::peer::{Entry, Refusal};
 use crate::quorum::REPLICAS_MAX;
 use crate::rare::{Mark, reached};
-use crate::replica::{Out, PageSource, ReplicaStore, Watermark, Watermarks};
+use crate::refusal::Refusal;
+use crate::replica::{Out, PageSource, ReplicaStore};
+use crate::watermarks::{Watermark, Watermarks};
 
 impl ReplicaStore {
     /// The watermarks for its pages. The fence of a recovering replica is only one below which it has all deletes.

@@ -5,7 +5,7 @@ use std::ops::{Bound, ControlFlow};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::record::Freshness;
-use crate::replica::Table;
+use crate::table::Table;
 
 /// The digest of `records` (table keys with their freshness), in key order. It is zero if and only
 /// if there are no records.

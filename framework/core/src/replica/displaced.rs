@@ -4,44 +4,15 @@
 //! if it had arrived with it. That is late enough: the delete had begun by then. If that record is not kept, the delete
 //! reads itself, and its answer is an echo (see `coordinator/first_reply.rs`).
 
-use std::collections::BTreeMap;
-
 use bytes::Bytes;
 
+use crate::entry::Entry;
 use crate::hlc::Stamp;
-use crate::peer::Entry;
-use crate::record::{Freshness, Record, Version};
-use crate::replica::{ReplicaStore, Watermark};
+use crate::record::{Freshness, Record};
+use crate::replica::ReplicaStore;
 
 /// How many records a replica keeps. Only deletes in flight need one.
 const KEPT_MAX: usize = 64;
-
-/// The records with empty values, by the tombstone's version and key. They go for later ones, with the tombstones, or when
-/// the replica recovers or joins.
-#[derive(Default)]
-pub(crate) struct Displaced(BTreeMap<(Version, Bytes), Record>);
-
-impl Displaced {
-    #[cfg(test)]
-    pub const NONE: &Self = &Self(BTreeMap::new());
-
-    /// What the tombstone of the write `stamp` has replaced under `key`.
-    #[inline]
-    pub fn get(&self, stamp: Version, key: &[u8]) -> Option<&Record> {
-        let from = self.0.range((stamp, Bytes::new())..);
-        let mut of_write = from.take_while(|((by, _), _)| *by == stamp);
-        of_write.find(|((_, at), _)| at == key).map(|(_, record)| record)
-    }
-
-    /// A replica that has recovered or joined answers for its sources too, which may have held later records.
-    pub(super) fn forget_all(&mut self) {
-        self.0.clear();
-    }
-
-    pub(super) fn forget_below(&mut self, collected: Watermark) {
-        self.0.retain(|(by, _), _| !collected.is_above(*by));
-    }
-}
 
 impl ReplicaStore {
     /// Keeps what the plain deletes among `records` replace, which a repair is about to merge. They must be credible.

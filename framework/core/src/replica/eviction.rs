@@ -14,10 +14,11 @@ use std::ops::{Bound, ControlFlow};
 use bytes::Bytes;
 
 use crate::actor::Wall;
-use crate::peer::Entry;
+use crate::entry::Entry;
 use crate::rare::{Mark, reached};
 use crate::record::{Freshness, Record};
-use crate::replica::{ReplicaStore, Watermark};
+use crate::replica::ReplicaStore;
+use crate::watermarks::Watermark;
 
 /// The maximum number of keys with a value in one sample.
 const SAMPLE_KEYS_MAX: usize = 64;

@@ -6,17 +6,20 @@ use bytes::Bytes;
 
 use crate::actor::{Now, Outbox};
 use crate::app::{AppPanic, Effects, ErasedApp, Grant, Records, seen};
+use crate::entry::Entry;
 use crate::hlc::Stamp;
 use crate::id::AppId;
 use crate::panic::text_of;
-use crate::peer::{Entry, Execute, Refusal, Response};
+use crate::peer::{Execute, Response};
 use crate::rare::{Mark, reached};
 use crate::record::Version;
+use crate::refusal::Refusal;
 use crate::replica::page::Page;
 use crate::replica::{
-    BUFFERED_RECORDS_MAX, CacheMiss, ExecutedAndReplicated, Leader, NotDone, Out, ReplicaStore,
-    Room, Watermark,
+    BUFFERED_RECORDS_MAX, ExecutedAndReplicated, Leader, NotDone, Out, ReplicaStore, Room,
 };
+use crate::table::CacheMiss;
+use crate::watermarks::Watermark;
 
 /// A command to run, and its terms.
 pub(super) struct Run<'a> {

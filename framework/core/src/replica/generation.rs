@@ -19,16 +19,17 @@ use crate::actor::{Now, Outbox};
 use crate::change::{Batch, Register, Slot};
 use crate::hlc::Stamp;
 use crate::id::Seat;
+use crate::provenance::Checkpoint;
 use crate::quorum::REPLICAS_MAX;
 use crate::reconfiguration::witness::Fork;
-use crate::record::Freshness;
+use crate::record::{Freshness, stamp_of};
 use crate::replica::accept::Acceptor;
-use crate::replica::checkpoint::{image_key, stamp_of};
-use crate::replica::{
-    Checkpoint, Generation, Out, Packed, ReplicaStore, Wants, Watermark, Watermarks,
-};
+use crate::replica::checkpoint::image_key;
+use crate::replica::{Generation, Out, ReplicaStore, Wants};
 use crate::ring::Ring;
 use crate::storage::Change;
+use crate::table::memory::Packed;
+use crate::watermarks::{Watermark, Watermarks};
 
 /// What the loss of a majority has cost a replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -19,11 +19,14 @@ use crate::actor::{Instant, Now, Outbox};
 use crate::app::Grant;
 use crate::change::ReadVote;
 use crate::hlc::Stamp;
-use crate::peer::{Execute, Refusal, Request, Response, Summarized};
+use crate::peer::{Execute, Request, Response, Summarized};
 use crate::rare::{Mark, reached};
 use crate::record::Version;
+use crate::refusal::Refusal;
 use crate::replica::execute::Run;
-use crate::replica::{NotDone, Out, ReplicaStore, Room, Summary, Watermark, Watermarks};
+use crate::replica::{NotDone, Out, ReplicaStore, Room};
+use crate::table::tree::Summary;
+use crate::watermarks::{Watermark, Watermarks};
 
 /// One replica's state as a fallback.
 #[derive(Default)]

@@ -19,8 +19,9 @@ use crate::actor::{Now, Outbox};
 use crate::id::{Epoch, Seat};
 use crate::quorum::REPLICAS_MAX;
 use crate::record::Freshness;
-use crate::replica::{Out, ReplicaStore, Watermark};
+use crate::replica::{Out, ReplicaStore};
 use crate::ring::UNDEFINED;
+use crate::watermarks::Watermark;
 
 impl ReplicaStore {
     /// Whether it is an owner whose watermarks hold further for agreed records than for others.

@@ -7,8 +7,9 @@ use crate::actor::{Actor, Instant, Now, Outbox};
 use crate::app::Apps;
 use crate::id::{NodeId, PartitionId, Seat};
 use crate::key::Partitions;
-use crate::replica::{Out, ReplicaStore, Table, TableStats};
-use crate::wiring::shard_of;
+use crate::replica::{Out, ReplicaStore};
+use crate::shard::shard_of;
+use crate::table::{Table, TableStats};
 
 /// The replica stores of every n-th partition.
 pub(crate) struct LocalReplicas {

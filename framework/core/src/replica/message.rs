@@ -6,13 +6,18 @@ use bytes::Bytes;
 
 use crate::app::AppPanic;
 use crate::change::{Task, TaskResult};
+use crate::entry::Entry;
 use crate::hlc::Stamp;
 use crate::id::{AppId, Epoch, NodeId, RequestId, Seat};
-use crate::peer::{Entry, PageMarks, Refusal, Request, Response};
+use crate::peer::{PageMarks, Request, Response};
 use crate::reconfiguration::witness::Fork;
 use crate::record::Version;
-use crate::replica::{CacheMiss, Loss, PullState, ReplicaCounts, Watermark};
+use crate::refusal::Refusal;
+use crate::replica::{Loss, PullState};
+use crate::replica_counts::ReplicaCounts;
 use crate::ring::Ring;
+use crate::table::CacheMiss;
+use crate::watermarks::Watermark;
 
 /// The sender of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

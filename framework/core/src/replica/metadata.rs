@@ -18,11 +18,12 @@ use crate::actor::{Now, Outbox};
 use crate::change::Registers;
 use crate::id::PartitionId;
 use crate::key::Partitions;
-use crate::replica::{
-    Checkpoint, Grid, Lag, Latest, Loss, MemoryTable, Out, Packed, Part, PartedTable, Provenance,
-    ReplicaCounts, ReplicaStore, Watermark, Watermarks,
-};
+use crate::provenance::{Checkpoint, Provenance};
+use crate::replica::{Loss, Out, ReplicaStore};
+use crate::replica_counts::ReplicaCounts;
 use crate::storage::PersistedPlace;
+use crate::table::memory::{Grid, Latest, MemoryTable, Packed, Part, PartedTable};
+use crate::watermarks::{Lag, Watermark, Watermarks};
 
 /// The state of a replica apart from its records.
 #[derive(Clone, Debug, Default)]

@@ -4,16 +4,12 @@ use std::ops::{Bound, ControlFlow};
 
 use bytes::Bytes;
 
-use crate::peer::Entry;
+use crate::entry::Entry;
 use crate::rare::{Mark, switched_on};
 use crate::record::Freshness;
 use crate::replica::digest::{Digest, digest_of};
-use crate::replica::{CacheMiss, HeldRecord, Table};
-
-/// Maximum number of records in one response.
-pub const PAGE_RECORDS_MAX: usize = 512;
-/// Bytes of keys and values after which no more records are added to an answer.
-pub const PAGE_BYTES_MAX: usize = 256 * 1024;
+use crate::table::page_size::{PAGE_BYTES_MAX, PAGE_RECORDS_MAX, bytes_of};
+use crate::table::{CacheMiss, HeldRecord, Table};
 
 /// The records of one answer.
 #[derive(Default)]
@@ -58,18 +54,8 @@ impl Page {
     }
 }
 
-/// The bytes of the keys and values of these records.
-#[must_use]
-pub fn bytes_in(records: &[Entry]) -> u64 {
-    records.iter().map(|entry| bytes_of(&entry.key, entry.record.view().into()) as u64).sum()
-}
-
 fn is_full(records: usize, bytes: usize) -> bool {
     records == PAGE_RECORDS_MAX || bytes >= PAGE_BYTES_MAX
-}
-
-fn bytes_of(key: &[u8], record: HeldRecord<'_>) -> usize {
-    key.len() + record.value_bytes()
 }
 
 /// A page of a replica, without its records.

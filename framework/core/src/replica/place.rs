@@ -25,9 +25,10 @@ use std::sync::Arc;
 
 use crate::id::{Epoch, NodeId, PartitionId, Seat};
 use crate::key::Partitions;
-use crate::peer::Refusal;
 use crate::rare::{Mark, reached};
-use crate::replica::{Generation, ReplicaCounts, Wants};
+use crate::refusal::Refusal;
+use crate::replica::{Generation, Wants};
+use crate::replica_counts::ReplicaCounts;
 use crate::ring::{Reason, Ring};
 use crate::storage::PersistedPlace;
 

@@ -1,18 +1,22 @@
 //! A pull: one replica fetches the records that another owner has and it lacks.
 //!
 //! The replica sends the hash of its table. Where hashes differ, it descends the other owner's hash
-//! tree (`tree.rs`) down to lists of keys, and fetches the fresher records. One request is in flight
+//! tree (`table/tree.rs`) down to lists of keys, and fetches the fresher records. One request is in flight
 //! at a time. The [exchange](crate::handoff::exchange) decides when a pull starts.
 
 use bytes::Bytes;
 
 use crate::actor::{Now, Outbox};
+use crate::entry::Entry;
 use crate::id::Seat;
-use crate::peer::{Entry, Refusal, Request, Response, Summarize, Summarized};
+use crate::peer::{Request, Response, Summarize, Summarized};
 use crate::rare::{Mark, reached};
+use crate::refusal::Refusal;
 use crate::replica::changes::check_credible;
 use crate::replica::checkpoint::Proof;
-use crate::replica::{Branch, Lag, Out, ReplicaStore, Room, Summary, Watermark, Watermarks, tree};
+use crate::replica::{Out, ReplicaStore, Room};
+use crate::table::tree::{self, Branch, Summary};
+use crate::watermarks::{Lag, Watermark, Watermarks};
 
 /// The state of a pull after a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use crate::actor::Instant;
 use crate::app::seen;
 use crate::record::Version;
-use crate::replica::Watermark;
+use crate::watermarks::Watermark;
 
 /// For how long a reply is kept at least, unless its tombstones are collected. It exceeds the default time-out.
 const KEPT_FOR: Duration = Duration::from_secs(5);

@@ -2,9 +2,11 @@
 
 use std::sync::Arc;
 
-use crate::peer::{Entry, Refusal};
+use crate::entry::Entry;
 use crate::rare::{Mark, reached};
-use crate::replica::{Groups, ReplicaStore};
+use crate::refusal::Refusal;
+use crate::replica::ReplicaStore;
+use crate::table::groups::Groups;
 
 /// How much memory a node has left for records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

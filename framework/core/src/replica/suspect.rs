@@ -10,8 +10,10 @@
 //! loss. A node with a damaged disk has no such proof: it recovers under the ring that it has kept.
 
 use crate::actor::Outbox;
+use crate::provenance::Checkpoint;
 use crate::quorum::REPLICAS_MAX;
-use crate::replica::{Checkpoint, Loss, Out, ReplicaCounts, ReplicaStore};
+use crate::replica::{Loss, Out, ReplicaStore};
+use crate::replica_counts::ReplicaCounts;
 use crate::ring::{Ring, UNDEFINED};
 
 impl ReplicaStore {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::actor::{Now, Wall};
-use crate::peer::Entry;
+use crate::entry::Entry;
 use crate::rare::{Mark, reached};
 use crate::record::Record;
 use crate::replica::ReplicaStore;

@@ -5,8 +5,11 @@ use bytes::Bytes;
 use crate::id::Seat;
 use crate::peer::Request;
 use crate::record::Freshness;
-use crate::replica::page::{self, Outline, PAGE_RECORDS_MAX, Page};
-use crate::replica::{CacheMiss, ReplicaStore, TransferRequest, Watermark};
+use crate::replica::page::{self, Outline, Page};
+use crate::replica::{ReplicaStore, TransferRequest};
+use crate::table::CacheMiss;
+use crate::table::page_size::PAGE_RECORDS_MAX;
+use crate::watermarks::Watermark;
 
 impl ReplicaStore {
     /// The keys of `held` that are older here, or missing and not below `obsolete`.

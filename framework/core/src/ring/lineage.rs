@@ -10,7 +10,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::actor::Wall;
-use crate::app::encode;
+use crate::codec::encode;
 use crate::id::{Epoch, NodeId, PartitionId, Seat, check_name};
 use crate::quorum::REPLICAS_MAX;
 use crate::ring::{Parts, Reason, Ring, RingError, Suspects};

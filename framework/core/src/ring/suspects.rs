@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::actor::Wall;
 use crate::id::{Epoch, PartitionId};
 use crate::key::Partitions;
-use crate::replica::ReplicaCounts;
+use crate::replica_counts::ReplicaCounts;
 use crate::ring::{Lineage, Parts, Reason, Ring};
 
 /// Stands for the replica count of a namespace that the ring does not define.

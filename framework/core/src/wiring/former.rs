@@ -7,8 +7,8 @@ pub use crate::storage::after_gap;
 use crate::id::PartitionId;
 use crate::replica::ReplicaMetadata;
 use crate::ring::Ring;
+use crate::shard::batch::RepartitionBatch;
 use crate::storage::MetadataKey;
-use crate::wiring::RepartitionBatch;
 
 /// The former name of [`RepartitionBatch`].
 pub type Parcel = RepartitionBatch;

@@ -4,7 +4,6 @@ mod define;
 mod doubt;
 mod gather;
 mod loads;
-mod message;
 mod peer;
 mod persist;
 mod progress;
@@ -17,7 +16,6 @@ mod ticks;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
-pub use message::{ShardIn, ShardOut, ShardSettings};
 pub use progress::Owned;
 
 use crate::actor::{Actor, Instant, Now, Outbox, earliest};
@@ -34,8 +32,11 @@ use crate::memory::Memory;
 use crate::peer::Lane;
 use crate::persistence::Persistence;
 use crate::repartition::Repartitioning;
-use crate::replica::{self, LocalReplicas, MemoryTable, PullState, ReplicaStore, TableStats};
+use crate::replica::{self, LocalReplicas, PullState, ReplicaStore};
 use crate::ring::Ring;
+use crate::shard::message::{ShardIn, ShardOut, ShardSettings};
+use crate::table::TableStats;
+use crate::table::memory::MemoryTable;
 use crate::view::View;
 use gather::Gathered;
 use progress::LastProgress;

@@ -18,7 +18,7 @@ use crate::actor::Instant;
 use crate::app::{Plan, encode};
 use crate::coordinator;
 use crate::failure::Failure;
-use crate::id::{AppId, Epoch, NodeId, RequestId};
+use crate::id::{AppId, Epoch, NodeId, PartitionId, RequestId};
 use crate::key::Key;
 use crate::peer::{Execute, Refusal, Request, Response};
 use crate::sample::cluster::Cluster;

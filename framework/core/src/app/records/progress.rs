@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::app::{Grant, Records};
 use crate::hlc::Stamp;
 use crate::id::Epoch;
-use crate::replica::{Watermark, Watermarks};
+use crate::watermarks::{Watermark, Watermarks};
 
 const CLIENT_STAMP_LEAD_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 

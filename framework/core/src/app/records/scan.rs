@@ -7,7 +7,8 @@ use bytes::Bytes;
 use crate::app::{Records, seen, table_key};
 use crate::id::AppId;
 use crate::record::RecordRef;
-use crate::replica::{HeldRecord, PAGE_BYTES_MAX, Visit};
+use crate::table::page_size::PAGE_BYTES_MAX;
+use crate::table::{HeldRecord, Visit};
 
 /// The length of the app id at the start of a table key.
 const APP_BYTES: usize = size_of::<AppId>();

@@ -30,9 +30,9 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::actor::Wall;
 use crate::app::{Grant, Records, table_key};
+use crate::entry::Entry;
 use crate::hlc::Stamp;
 use crate::id::{AppId, Epoch, NodeId};
-use crate::peer::Entry;
 use crate::record::{Freshness, Record, Version};
 
 /// A sibling's record key is its key, a hash of that, and its [`Place`].

@@ -8,8 +8,9 @@ use smallvec::SmallVec;
 
 use crate::actor::Instant;
 use crate::change::ReadVote;
+use crate::entry::Entry;
 use crate::failure::Failure;
-use crate::peer::{Entry, GivenStamp};
+use crate::peer::GivenStamp;
 use crate::quorum::{Replicas, Tally};
 use crate::record::{Record, Version};
 

@@ -9,9 +9,10 @@ use crate::coordinator::op::is_about_the_ring;
 use crate::coordinator::proposer::{Context, Phase, Proposer};
 use crate::coordinator::proposers::{Out, Outcome};
 use crate::id::{RequestId, Seat};
-use crate::peer::{Refusal, Request};
+use crate::peer::Request;
 use crate::quorum::{Replicas, Tally};
-use crate::replica::bytes_in;
+use crate::refusal::Refusal;
+use crate::table::page_size::bytes_in;
 use crate::view::PeerState;
 
 /// The first and the longest pause before an acceptor that was not ready is asked again.

@@ -5,13 +5,15 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::actor::{Now, Outbox};
+use crate::entry::Entry;
 use crate::handoff::incoming::work::{Scan, Source, Waited};
 use crate::handoff::incoming::{IncomingHandoff, Out, PageResult};
 use crate::handoff::transfer::{Page, RETRY_PAUSE, Waits, rest_after};
 use crate::id::{RequestId, Seat};
-use crate::peer::{Entry, Response};
+use crate::peer::Response;
 use crate::rare::{Mark, reached, switched_on};
-use crate::replica::{PageSource, bytes_in};
+use crate::replica::PageSource;
+use crate::table::page_size::bytes_in;
 
 impl IncomingHandoff {
     pub(super) fn answer(

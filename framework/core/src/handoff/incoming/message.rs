@@ -2,11 +2,13 @@
 
 use std::sync::Arc;
 
+use crate::entry::Entry;
 use crate::handoff::transfer::Kind;
 use crate::id::{NodeId, PartitionId, RequestId, Seat};
-use crate::peer::{Entry, Response};
+use crate::peer::Response;
 use crate::reconfiguration::node_status::Stranded;
-use crate::replica::{PageSource, ReplicaCounts, TransferRequest, Wants};
+use crate::replica::{PageSource, TransferRequest, Wants};
+use crate::replica_counts::ReplicaCounts;
 use crate::ring::Ring;
 
 /// The inputs of incoming handoff.

@@ -10,7 +10,8 @@ use crate::id::{Epoch, NodeId, PartitionId, Seat};
 use crate::quorum::REPLICAS_MAX;
 use crate::rare::{Mark, reached};
 use crate::reconfiguration::node_status::Stranded;
-use crate::replica::{Generation, ReplicaCounts, Wants};
+use crate::replica::{Generation, Wants};
+use crate::replica_counts::ReplicaCounts;
 use crate::ring::Ring;
 
 /// How long the replica has waited for owners that have not responded.

@@ -5,7 +5,8 @@ use std::time::Duration;
 use crate::actor::Instant;
 use crate::handoff::transfer::{RETRY_PAUSE, Waits};
 use crate::id::Seat;
-use crate::peer::{Refusal, Response};
+use crate::peer::Response;
+use crate::refusal::Refusal;
 
 /// The first and the maximum backoff after a failed request.
 const REST_FIRST: Duration = Duration::from_millis(10);

@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use crate::actor::{Actor, Instant, Now, Outbox};
 use crate::peer::{Body, Request};
+use crate::shard::message::{ShardIn, ShardOut};
 use crate::wiring::shard::Shard;
-use crate::wiring::{ShardIn, ShardOut};
 
 /// The most inputs that go together. The data of more would leave the cache between their steps.
 const STEPS_MAX: usize = 32;

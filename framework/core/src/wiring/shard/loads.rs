@@ -3,12 +3,14 @@
 use crate::actor::{Now, Outbox};
 use crate::coordinator;
 use crate::id::PartitionId;
-use crate::peer::{Refusal, Response};
+use crate::peer::Response;
 use crate::persistence::SuspendedRequest;
 use crate::rare::{Mark, reached};
-use crate::replica::{self, CacheMiss, Leader};
+use crate::refusal::Refusal;
+use crate::replica::{self, Leader};
+use crate::shard::message::ShardOut;
 use crate::storage::Loaded;
-use crate::wiring::ShardOut;
+use crate::table::CacheMiss;
 use crate::wiring::shard::{Shard, Step};
 
 impl Shard {

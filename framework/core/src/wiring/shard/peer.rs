@@ -9,11 +9,12 @@ use crate::handoff::incoming;
 use crate::handoff::outgoing;
 use crate::handoff::poll;
 use crate::id::{Epoch, PartitionId, RequestId, Seat};
-use crate::peer::{Body, Message, Refusal, Request, Response};
+use crate::peer::{Body, Message, Request, Response};
 use crate::rare::{Mark, reached, switched_on};
 use crate::reconfiguration::node_status::Report;
+use crate::refusal::Refusal;
 use crate::replica::{self, Origin};
-use crate::wiring::ShardOut;
+use crate::shard::message::ShardOut;
 use crate::wiring::shard::{Shard, Step};
 
 /// The maximum timeout of a forwarded command, whatever its sender requests.

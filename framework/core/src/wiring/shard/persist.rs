@@ -9,8 +9,8 @@ use crate::key::Partitions;
 use crate::reconfiguration::witness::Trust;
 use crate::record::RecordRef;
 use crate::replica;
+use crate::shard::message::ShardOut;
 use crate::storage::PersistedPlace;
-use crate::wiring::ShardOut;
 use crate::wiring::shard::{Shard, Step};
 
 impl Shard {

@@ -7,7 +7,7 @@ use crate::handoff::transfer::{Counters, Kind, Transfer};
 use crate::id::{PartitionId, Seat};
 use crate::rare::{Mark, switched_on};
 use crate::reconfiguration::node_status::{Progress, Report};
-use crate::wiring::ShardOut;
+use crate::shard::message::ShardOut;
 use crate::wiring::shard::Shard;
 
 /// How often the replicas' size is reported while it changes.

@@ -8,7 +8,7 @@ use crate::handoff::{exchange, poll};
 use crate::id::PartitionId;
 use crate::replica;
 use crate::ring::Ring;
-use crate::wiring::ShardOut;
+use crate::shard::message::ShardOut;
 use crate::wiring::shard::{Shard, Step};
 
 impl Shard {

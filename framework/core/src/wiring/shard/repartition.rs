@@ -8,10 +8,11 @@ use crate::handoff::incoming::IncomingHandoff;
 use crate::handoff::outgoing::OutgoingHandoff;
 use crate::handoff::poll::HintPoll;
 use crate::id::{ActorId, NodeId};
-use crate::repartition::{Receiver, RepartitionBatch};
+use crate::repartition::Receiver;
 use crate::ring::Ring;
+use crate::shard::batch::RepartitionBatch;
+use crate::shard::message::{ShardIn, ShardOut};
 use crate::wiring::shard::Shard;
-use crate::wiring::{ShardIn, ShardOut};
 
 impl Shard {
     #[inline]

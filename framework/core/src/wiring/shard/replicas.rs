@@ -3,8 +3,9 @@
 use crate::actor::{Actor, Now, Outbox};
 use crate::coordinator;
 use crate::id::PartitionId;
-use crate::replica::{self, ReplicaStore, Table};
-use crate::wiring::ShardOut;
+use crate::replica::{self, ReplicaStore};
+use crate::shard::message::ShardOut;
+use crate::table::Table;
 use crate::wiring::shard::{Shard, Step};
 
 impl Shard {

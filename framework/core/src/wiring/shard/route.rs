@@ -8,12 +8,14 @@ use crate::handoff::outgoing;
 use crate::handoff::poll;
 use crate::handoff::transfer::Kind;
 use crate::id::{CallerId, PartitionId, RequestId, Seat};
-use crate::peer::{Refusal, Request, Response};
+use crate::peer::{Request, Response};
 use crate::rare::{Mark, reached};
 use crate::reconfiguration::node_status::Report;
 use crate::reconfiguration::witness::Verdict;
-use crate::replica::{self, Origin, Room, bytes_in};
-use crate::wiring::ShardOut;
+use crate::refusal::Refusal;
+use crate::replica::{self, Origin, Room};
+use crate::shard::message::ShardOut;
+use crate::table::page_size::bytes_in;
 use crate::wiring::shard::{Shard, Step};
 
 impl Shard {

@@ -2,6 +2,7 @@
 
 use super::collections::{collected, past};
 use super::*;
+use crate::table::memory::{Grid, Latest};
 
 impl World {
     /// The replica `index` of `ring`, which has inherited the records from as many `parts` like this one.

@@ -7,7 +7,7 @@ use std::ops::{Bound, ControlFlow};
 
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::replica::table::{Table, Visit};
+use crate::table::{Table, Visit};
 
 /// Slots are numbers below this.
 pub const SLOTS: u64 = 1 << 48;
@@ -20,7 +20,7 @@ pub fn slot(key: &[u8]) -> u64 {
 
 /// The keys of a table that begin with one prefix and have a value, in the order of the slots of
 /// what follows the prefix.
-pub(in crate::replica) struct SlotIndex {
+pub(super) struct SlotIndex {
     prefix: Box<[u8]>,
     keys: BTreeSet<(u64, Box<[u8]>)>,
 }

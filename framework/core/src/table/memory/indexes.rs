@@ -2,7 +2,7 @@
 
 use std::cell::RefCell;
 
-use crate::replica::table::{SlotIndex, Table, Visit};
+use crate::table::{SlotIndex, Table, Visit};
 
 /// With fewer records than this, tombstones included, each page of a listing scans all records.
 pub const INDEXED_RECORDS_MIN: u64 = 512;

@@ -9,10 +9,10 @@ use std::ops::Bound;
 
 use crate::actor::Wall;
 use crate::record::RecordRef;
-use crate::replica::memory::packed::Packed;
-use crate::replica::table::HeldRecord;
-use crate::replica::tree::{Branch, path_of};
 use crate::short::ShortBytes;
+use crate::table::HeldRecord;
+use crate::table::memory::packed::Packed;
+use crate::table::tree::{Branch, path_of};
 
 /// Maximum number of records in a block: each has one bit in a `u64`.
 pub const BLOCK_RECORDS_MAX: usize = u64::BITS as usize;

@@ -42,13 +42,13 @@ impl Watermark {
     }
 
     /// The lowest watermark that covers `tombstone`.
-    pub(super) fn past(tombstone: Freshness) -> Self {
+    pub(crate) fn past(tombstone: Freshness) -> Self {
         let Version { epoch, stamp, .. } = tombstone.version;
         Self { epoch, stamp: stamp.max(last_event(tombstone)).next() }
     }
 
     /// The lowest watermark that covers all that either one covers.
-    pub(super) fn join(self, other: Self) -> Self {
+    pub(crate) fn join(self, other: Self) -> Self {
         Self { epoch: self.epoch.max(other.epoch), stamp: self.stamp.max(other.stamp) }
     }
 }
@@ -120,7 +120,7 @@ impl Watermarks {
 
     /// These watermarks, which may also have been raised without some member under the layouts up to `until`. All owners have
     /// taken part in the collection up to `collected`.
-    pub(super) fn lagging(self, until: Epoch, collected: Watermark) -> Self {
+    pub(crate) fn lagging(self, until: Epoch, collected: Watermark) -> Self {
         let until = until.max(self.lag.until);
         let collected = collected.max(self.lag.limit(self.collected));
         let has_ended = until == Epoch::NONE || self.collected.epoch > until;

@@ -5,16 +5,17 @@ use bytes::Bytes;
 use crate::app::AppPanic;
 use crate::app::Apps;
 use crate::coordinator::{self, Ask};
+use crate::entry::Entry;
 use crate::failure::Failure;
 use crate::handoff::transfer;
 use crate::id::{AppId, CallerId, NodeId, PartitionId, RequestId, Seat};
 use crate::key::Partitions;
-use crate::peer::{Entry, Lane, Message};
+use crate::peer::{Lane, Message};
 use crate::reconfiguration::node_status::Report;
 use crate::replica::Loss;
+use crate::shard::batch::RepartitionBatch;
 use crate::storage::{self, Durability};
 use crate::view::View;
-use crate::wiring::RepartitionBatch;
 
 /// A shard's settings.
 pub struct ShardSettings {

@@ -13,24 +13,24 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::actor::Wall;
-use crate::app::Apps;
 use crate::hlc::Stamp;
 use crate::id::PartitionId;
 use crate::key::Partitions;
-use crate::record::{Freshness, RecordRef};
-use crate::replica::checkpoint::stamp_of;
-use crate::replica::groups::{Groups, Meter};
-use crate::replica::memory::block::NEVER;
-use crate::replica::memory::indexes::Indexes;
-use crate::replica::memory::{MemoryTable, Packed, visit_all};
-use crate::replica::table::{HeldRecord, Replaces, Table, TableStats, Visit};
-use crate::replica::{Branch, HashTree, Watermark};
+use crate::record::{Freshness, RecordRef, stamp_of};
+use crate::table::groups::{Groups, Meter};
+use crate::table::memory::block::NEVER;
+use crate::table::memory::indexes::Indexes;
+use crate::table::memory::{MemoryTable, Packed, visit_all};
+use crate::table::positions::AppPositions;
+use crate::table::tree::{Branch, HashTree};
+use crate::table::{HeldRecord, Replaces, Table, TableStats, Visit};
+use crate::watermarks::Watermark;
 
 /// The records of one partition, in several tables. A key is in at most one: that of its bin, or the rest.
 pub struct PartedTable {
     bins: BTreeMap<Bin, Part>,
     /// What tells the bin of a key; `None` if all records are in the rest.
-    grid: Option<(Grid, Apps)>,
+    grid: Option<(Grid, AppPositions)>,
     /// Whether records move into the bins of their keys. Otherwise they move out of them.
     is_sorting: bool,
     groups: Option<Arc<Groups>>,
@@ -79,7 +79,7 @@ struct Sum {
 
 impl PartedTable {
     /// The table whose records are all in the rest.
-    pub(in crate::replica) fn of(mut table: MemoryTable) -> Self {
+    pub(in crate::table) fn of(mut table: MemoryTable) -> Self {
         let indexes = std::mem::take(&mut table.indexes);
         let (stats, growth) = (TableStats::default(), Vec::new());
         let mut sum = Sum { stats, tree: HashTree::EMPTY, first_expiry: NEVER, growth };
@@ -91,7 +91,7 @@ impl PartedTable {
 
     /// The table of `loose` records, and of `parts` that `grid` divides. Of two records under one key, the fresher stays.
     pub(crate) fn join(
-        (grid, apps): (Grid, &Apps),
+        (grid, apps): (Grid, impl Into<AppPositions>),
         mut parts: Vec<(PartitionId, Part)>,
         mut loose: Vec<Packed>,
     ) -> (Box<dyn Table>, Latest) {
@@ -104,7 +104,7 @@ impl PartedTable {
         if parts.len() == 1 && loose.is_empty() {
             return (Box::new(parts.remove(0).1.table), latest);
         }
-        let mut table = Self { grid: Some((grid, apps.clone())), ..Self::of(MemoryTable::new()) };
+        let mut table = Self { grid: Some((grid, apps.into())), ..Self::of(MemoryTable::new()) };
         for (partition, mut part) in parts {
             table.sum.add(&mut part.table);
             table.bins.insert(Bin::Of(partition), part);
@@ -121,7 +121,12 @@ impl PartedTable {
 
     /// Moves about `budget` records, and subtracts them: into the parts of `wanted`, or into one table. Returns whether
     /// all are there.
-    pub(crate) fn sort(&mut self, wanted: Option<Grid>, apps: &Apps, budget: &mut usize) -> bool {
+    pub(crate) fn sort(
+        &mut self,
+        wanted: Option<Grid>,
+        apps: impl Into<AppPositions>,
+        budget: &mut usize,
+    ) -> bool {
         self.is_sorting &= self.grid.as_ref().map(|(grid, _)| grid) == wanted.as_ref();
         while !self.is_sorting
             && let Some((&bin, _)) = self.bins.last_key_value().filter(|it| *it.0 != Bin::Rest)
@@ -132,7 +137,7 @@ impl PartedTable {
         }
         if !self.is_sorting {
             self.is_sorting = wanted.is_some();
-            self.grid = wanted.map(|grid| (grid, apps.clone()));
+            self.grid = wanted.map(|grid| (grid, apps.into()));
         }
         !self.is_sorting || self.empty(Bin::Rest, budget)
     }

@@ -7,7 +7,7 @@ use super::indexes::{INDEXED_RECORDS_MIN, INDEXES_MAX};
 use super::*;
 use crate::app::Quota;
 use crate::record::Freshness;
-use crate::replica::table::{RECORD_OVERHEAD_BYTES, SlotIndex};
+use crate::table::{RECORD_OVERHEAD_BYTES, SlotIndex};
 
 fn live(value: &[u8]) -> RecordRef<'_> {
     RecordRef { freshness: Freshness::NONE, value: Some(value) }
@@ -266,7 +266,7 @@ proptest! {
         prop_assert!(table.blocks.len() <= 1 + left.len() / 8);
         let [one, other] = [table, fresh].map(|mut table| {
             table.evict(u64::MAX, &|_| false);
-            let hashes = crate::replica::tree::children(&table, Branch::ROOT);
+            let hashes = crate::table::tree::children(&table, Branch::ROOT);
             (scanned(&table, Bound::Unbounded, usize::MAX), table.stats(), hashes)
         });
         prop_assert_eq!(one, other);

@@ -3,9 +3,17 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::app::Quota;
-use crate::replica::HeldRecord;
-use crate::replica::table::RECORD_OVERHEAD_BYTES;
+use crate::table::{HeldRecord, RECORD_OVERHEAD_BYTES};
+
+/// A limit on the size of a group of records, on each node. At the limit, commands that would add data
+/// to the group are refused. If it is a [cache](crate::app::App::cache_prefixes), its keys are evicted instead.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Quota {
+    /// The prefixes of the group's keys. None may begin with another, of any group.
+    pub prefixes: Vec<Vec<u8>>,
+    /// The limit on the bytes of keys and values, with 80 more for each record.
+    pub bytes_max: u64,
+}
 
 /// Prefixes of table keys in order, each with the number of its group.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -32,7 +40,7 @@ impl Groups {
         key.starts_with(prefix).then_some(*group)
     }
 
-    pub(super) fn prefixes(&self) -> impl Iterator<Item = &[u8]> {
+    pub(crate) fn prefixes(&self) -> impl Iterator<Item = &[u8]> {
         self.0.iter().map(|(prefix, _)| &**prefix)
     }
 }

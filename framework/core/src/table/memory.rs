@@ -24,12 +24,12 @@ pub(crate) use parted::{Grid, Latest, Part};
 
 use crate::actor::Wall;
 use crate::record::{Freshness, RecordRef};
-use crate::replica::groups::{Groups, Meter};
-use crate::replica::memory::block::{Block, NEVER, Tag, expiry_of};
-use crate::replica::memory::indexes::Indexes;
-use crate::replica::table::{HeldRecord, Replaces, Table, TableStats, Visit};
-use crate::replica::tree::{Branch, HashTree, path_of};
 use crate::short::ShortBytes;
+use crate::table::groups::{Groups, Meter};
+use crate::table::memory::block::{Block, NEVER, Tag, expiry_of};
+use crate::table::memory::indexes::Indexes;
+use crate::table::tree::{Branch, HashTree, path_of};
+use crate::table::{HeldRecord, Replaces, Table, TableStats, Visit};
 
 /// An in-memory table. Its records are lost when the process exits.
 pub struct MemoryTable {

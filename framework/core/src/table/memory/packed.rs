@@ -7,7 +7,7 @@
 use crate::hlc::Stamp;
 use crate::id::{Epoch, NodeId};
 use crate::record::{Freshness, RecordRef, Version};
-use crate::replica::table::{HeldRecord, HeldValue};
+use crate::table::{HeldRecord, HeldValue};
 
 const IS_TOMBSTONE: u8 = 1;
 const HAS_EXPIRY: u8 = 2;
@@ -29,7 +29,7 @@ impl Packed {
     }
 
     /// Packs `record` under `key`, with or without its value.
-    pub(in crate::replica) fn of(key: &[u8], record: HeldRecord<'_>) -> Self {
+    pub(crate) fn of(key: &[u8], record: HeldRecord<'_>) -> Self {
         let Some(HeldValue::Evicted(bytes)) = record.value else {
             return Self::new(key, record.cached().expect("it is not evicted"));
         };

@@ -1,7 +1,13 @@
 //! The synchronous, ordered table that holds a partition's records.
 
+pub(crate) mod displaced;
+pub(crate) mod groups;
 mod held;
+pub(crate) mod memory;
+pub(crate) mod page_size;
+pub(crate) mod positions;
 mod slots;
+pub(crate) mod tree;
 
 use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
@@ -9,12 +15,14 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 pub use held::{CacheMiss, HeldRecord, HeldValue};
-pub(super) use slots::SlotIndex;
+use slots::SlotIndex;
 pub use slots::{SLOTS, slot};
 
 use crate::actor::Wall;
 use crate::record::{Freshness, RecordRef};
-use crate::replica::{Branch, Groups, HashTree, MemoryTable, Packed, PartedTable};
+use crate::table::groups::Groups;
+use crate::table::memory::{MemoryTable, Packed, PartedTable};
+use crate::table::tree::{Branch, HashTree};
 
 /// Called with each key and record of a scan. Returns whether to continue.
 pub type Visit<'a> = dyn FnMut(&[u8], HeldRecord<'_>) -> ControlFlow<()> + 'a;
@@ -147,7 +155,7 @@ pub struct TableStats {
 
 /// The memory that a record takes besides its key and value: its head, its place in a block that is
 /// partly filled, and the allocator's rounding.
-pub(super) const RECORD_OVERHEAD_BYTES: u64 = 80;
+pub(crate) const RECORD_OVERHEAD_BYTES: u64 = 80;
 
 impl TableStats {
     /// An estimate of the memory that the records take.

@@ -3,9 +3,9 @@ use std::ops::ControlFlow;
 use proptest::prelude::*;
 
 use super::*;
-use crate::app::Quota;
-use crate::replica::tree;
+use crate::app::{Apps, Quota};
 use crate::sample::freshness;
+use crate::table::tree;
 
 #[derive(Clone, Debug)]
 enum Step {

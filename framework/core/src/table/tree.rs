@@ -11,7 +11,8 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::rare::{Mark, switched_on};
 use crate::record::Freshness;
-use crate::replica::{PAGE_BYTES_MAX, Table};
+use crate::table::Table;
+use crate::table::page_size::PAGE_BYTES_MAX;
 
 /// The number of children of a branch.
 pub const FANOUT: usize = 1 << LEVEL_BITS;
@@ -52,7 +53,7 @@ impl Branch {
     }
 
     /// Its child with this index; `None` at the greatest depth.
-    pub(super) fn child(self, index: usize) -> Option<Self> {
+    pub(crate) fn child(self, index: usize) -> Option<Self> {
         let path = self.path | (index as u64) << self.bits();
         (self.depth < Self::DEPTH_MAX).then_some(Self { depth: self.depth + 1, path })
     }
@@ -122,7 +123,7 @@ pub(super) fn path_of(key: &[u8]) -> u64 {
 }
 
 /// The hashes of the children of `branch`.
-pub(super) fn children(table: &dyn Table, branch: Branch) -> [u64; FANOUT] {
+pub(crate) fn children(table: &dyn Table, branch: Branch) -> [u64; FANOUT] {
     match branch.depth {
         0 => table.tree().0.each_ref().map(sum),
         1 => table.tree().0[Branch::ROOT.child_index(branch.path)],
@@ -139,12 +140,12 @@ pub(super) fn children(table: &dyn Table, branch: Branch) -> [u64; FANOUT] {
 }
 
 /// The hash of `branch`.
-pub(super) fn hash(table: &dyn Table, branch: Branch) -> u64 {
+pub(crate) fn hash(table: &dyn Table, branch: Branch) -> u64 {
     sum(&children(table, branch))
 }
 
 /// Describes `branch` to a replica at which it has the hash `theirs`.
-pub(super) fn summarize(table: &dyn Table, branch: Branch, theirs: u64) -> Summary {
+pub(crate) fn summarize(table: &dyn Table, branch: Branch, theirs: u64) -> Summary {
     let hashes = children(table, branch);
     if sum(&hashes) == theirs {
         return Summary::Same;
