@@ -31,6 +31,7 @@ pub mod full_memory;
 pub mod join;
 pub mod jump;
 pub mod leave;
+mod meddling;
 mod of_a_node;
 pub mod partial_discovery;
 pub mod partition;
@@ -96,9 +97,10 @@ pub use unsynced::Unsynced;
 pub use upgrade::Upgrade;
 
 use crate::schedule::span::Span;
-use crate::world::random::Stream;
+use crate::topology::Hop;
+pub use crate::world::passage::{Memory, Passage};
 use crate::world::time::Time;
-use crate::world::{Activity, Hop, Packet, World};
+use crate::world::{Activity, Packet, World};
 
 /// A fault with its start time and duration.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -134,17 +136,6 @@ pub trait FaultEffect {
     }
 }
 
-/// What a fault remembers from one message to the next.
-#[derive(Clone, Debug)]
-pub struct Memory {
-    /// The fault's random stream.
-    pub stream: Stream,
-    /// When it began.
-    pub began: Time,
-    /// The time until which the bandwidth is used up.
-    pub busy_until: Time,
-}
-
 /// The result of starting a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Begun {
@@ -152,23 +143,6 @@ pub enum Begun {
     Yes,
     /// The fault was skipped, because no system of this kind could survive it.
     OverBudget,
-}
-
-/// The effect of faults on one message in flight.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Passage {
-    /// Whether it is lost.
-    pub is_lost: bool,
-    /// How much later than usual it arrives.
-    pub late_by: Duration,
-    /// Whether the message may overtake earlier ones and be overtaken by later ones.
-    pub may_overtake: bool,
-    /// How long after it the same message arrives again, if it does.
-    pub again_after: Option<Duration>,
-    /// How its bytes are changed, if they are.
-    pub damage: Option<Damage>,
-    /// Whether the message is rejected before it leaves its node. The node is notified.
-    pub is_refused: bool,
 }
 
 impl Fault {

@@ -27,6 +27,7 @@
 
 #![deny(missing_docs)]
 
+mod callers;
 pub mod check;
 pub mod faults;
 pub mod plan;
@@ -36,6 +37,7 @@ pub mod service;
 pub mod simulation;
 pub mod story;
 pub mod subject;
+mod topology;
 pub mod world;
 
 #[cfg(test)]

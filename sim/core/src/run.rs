@@ -25,11 +25,11 @@ use crate::check::{
 };
 use crate::faults::Kind;
 use crate::faults::timetable::Timetable;
-use crate::plan::Plan;
 use crate::run::clients::{Alarm, Clients, FinishedCall, TIMEOUT_AFTER_HEAL};
 use crate::service::AnyServices;
 use crate::story::{self, Story};
 use crate::subject::journal::{Entry, Outcome};
+use crate::subject::plan::Plan;
 use crate::subject::{EntryOf, JournalOf, Subject};
 use crate::world::clock::HEARD_WITHIN;
 use crate::world::cluster::Cluster;

@@ -62,8 +62,8 @@ pub mod words;
 mod write;
 
 use crate::check::Class;
-use crate::plan::Plan;
 use crate::subject::Subject;
+use crate::subject::plan::Plan;
 
 pub use read::{Mistake, app_of, read};
 pub use write::write;

@@ -18,8 +18,9 @@ use peer_ring_core::failure::Failure;
 use peer_ring_core::service::{Cluster, In, Out, OutOf, Service, Start};
 
 use crate::subject::ask;
+use crate::topology::NodeIndex;
 use crate::world::time::Time;
-use crate::world::{NodeIndex, ServiceEvent, World};
+use crate::world::{ServiceEvent, World};
 pub use erased::AnyServices;
 
 /// The timeout of a service's commands.

@@ -52,10 +52,11 @@ use crate::faults::{Cut, Fault, Partition};
 use crate::service::AnyServices;
 use crate::subject::Subject;
 use crate::subject::ask;
+use crate::topology::{Hop, NodeIndex};
 use crate::world::cluster::Cluster;
 use crate::world::time::Time;
 use crate::world::trace::Trace;
-use crate::world::{Happening, Hop, NodeIndex, World};
+use crate::world::{Happening, World};
 
 /// The default timeout of a command.
 const TIMEOUT: Duration = Duration::from_secs(2);

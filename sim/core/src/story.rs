@@ -24,12 +24,11 @@ use std::collections::BTreeSet;
 
 use peer_ring_core::peer::Lane;
 
-pub use claims::Claims;
 pub use names::{Names, call, client, nodes, record_key};
 pub use ownership::{Decided, Ownership};
-pub use words::{AppWords, Words};
+pub use words::{AppWords, Claims, Words};
 
-use crate::world::NodeIndex;
+use crate::topology::NodeIndex;
 use crate::world::time::Time;
 
 /// What happened in a run.
@@ -231,39 +230,6 @@ pub struct Violation {
 }
 
 impl Story {
-    /// Records the violation, its checker, and the operations to blame.
-    ///
-    /// The detection time is when the last of these operations returned, or the end of the story if
-    /// there are none.
-    pub fn accuse(
-        &mut self,
-        class: &str,
-        checker: &str,
-        text: &str,
-        guilty: impl IntoIterator<Item = u64>,
-    ) {
-        let guilty: Vec<u64> = guilty.into_iter().collect();
-        let (mut at, mut keys, mut partitions) = (None, BTreeSet::new(), BTreeSet::new());
-        for operation in &mut self.operations {
-            if guilty.contains(&operation.id) {
-                operation.is_guilty = true;
-                keys.insert(operation.key);
-                partitions.insert(operation.partition);
-                at = at.max(Some(operation.returned.unwrap_or(operation.invoked)));
-            }
-        }
-        self.violation = Some(Violation {
-            class: class.to_owned(),
-            checker: checker.to_owned(),
-            claim: claims::of(checker, self.claims).unwrap_or_default().to_owned(),
-            text: text.to_owned(),
-            at: at.unwrap_or(self.end),
-            keys,
-            partitions,
-            ring: None,
-        });
-    }
-
     /// The operation with this id.
     pub fn operation_mut(&mut self, id: u64) -> Option<&mut Operation> {
         self.operations.iter_mut().find(|operation| operation.id == id)

@@ -7,6 +7,7 @@
 pub mod ask;
 pub mod dialogue;
 pub mod journal;
+pub(crate) mod plan;
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -19,16 +20,18 @@ use peer_ring_core::coordinator::Ask;
 use peer_ring_core::ring::{Placement, Ring};
 
 use crate::check::Violation;
-use crate::faults::{Alteration, Kind};
-use crate::plan::{Plan, Planned};
+use crate::faults::Kind;
 use crate::service::AnyServices;
 use crate::story::Words;
 use crate::subject::dialogue::Dialogue;
 use crate::subject::journal::{Entry, Journal};
+use crate::subject::plan::{Plan, Planned};
+use crate::topology::NodeIndex;
+use crate::world::alteration::Alteration;
 use crate::world::random::{Chance, Stream};
 use crate::world::reshape::Alterer;
 use crate::world::time::Time;
-use crate::world::{NodeIndex, ServiceEvent, World};
+use crate::world::{ServiceEvent, World};
 
 /// The system under test.
 pub trait Subject: Sync + Sized {

@@ -18,9 +18,11 @@
 //! trace; so a world is a function of its seed and of what its driver does.
 
 mod activity;
+pub(crate) mod alteration;
 pub mod clock;
 pub mod cluster;
 mod codec;
+pub(crate) mod damage;
 mod decided;
 mod discovery;
 mod disk;
@@ -37,6 +39,7 @@ pub mod losses;
 pub mod network;
 pub mod node;
 mod operator;
+pub(crate) mod passage;
 mod perform;
 pub mod random;
 mod recording;
@@ -63,9 +66,10 @@ use peer_ring_core::wiring::{ControlIn, ControlOut, ShardIn, ShardOut, actor_of,
 use peer_ring_proto::WireLimits;
 
 pub use activity::Activity;
-pub use event::{Hop, NodeIndex};
 pub use network::{Packet, Traffic};
 pub use service::ServiceEvent;
+
+pub use crate::topology::{Hop, NodeIndex};
 
 use crate::check::dropped::Dropped;
 use crate::check::idle::IdleTraffic;

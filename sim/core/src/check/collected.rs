@@ -1,7 +1,8 @@
 //! Memory comes back: where the exchange runs, no tombstone is left in the end.
 
 use crate::check::Violation;
-use crate::world::{NodeIndex, World};
+use crate::topology::NodeIndex;
+use crate::world::World;
 
 /// The name of this checker.
 pub const NAME: &str = "collected";

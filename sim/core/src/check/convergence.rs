@@ -16,7 +16,8 @@ use peer_ring_core::record::Record;
 use crate::check::Violation;
 use crate::check::records::records;
 use crate::story::{Names, record_key};
-use crate::world::{NodeIndex, World};
+use crate::topology::NodeIndex;
+use crate::world::World;
 
 /// The name of this checker.
 pub const NAME: &str = "convergence";

@@ -19,7 +19,7 @@ use peer_ring_core::replica::{ReplicaStore, Table};
 use crate::check::Violation;
 use crate::check::records::records;
 use crate::story::record_key;
-use crate::world::NodeIndex;
+use crate::topology::NodeIndex;
 
 /// The name of this checker.
 pub const NAME: &str = "dropped";

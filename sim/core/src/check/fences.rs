@@ -14,7 +14,7 @@ use peer_ring_core::replica::Watermark;
 
 use crate::check::Violation;
 use crate::check::registers::verdict;
-use crate::world::NodeIndex;
+use crate::topology::NodeIndex;
 
 /// A partition, and the epoch of its layout.
 type Layout = (PartitionId, Epoch);

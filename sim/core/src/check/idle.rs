@@ -12,7 +12,7 @@ use peer_ring_core::key::Partitions;
 use peer_ring_core::peer::{Body, Request, Response};
 
 use crate::check::Violation;
-use crate::world::Hop;
+use crate::topology::Hop;
 
 /// The name of this checker.
 pub const NAME: &str = "idle";

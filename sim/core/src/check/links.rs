@@ -9,7 +9,8 @@
 use peer_ring_core::view::PeerState;
 
 use crate::check::Violation;
-use crate::world::{Hop, World};
+use crate::topology::Hop;
+use crate::world::World;
 
 /// The name of this checker.
 pub const NAME: &str = "links";

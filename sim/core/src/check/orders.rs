@@ -9,7 +9,7 @@ use peer_ring_core::reconfiguration::policy::OrderRefused;
 use peer_ring_core::ring::Ring;
 
 use crate::check::Violation;
-use crate::world::NodeIndex;
+use crate::topology::NodeIndex;
 
 /// The name of this checker.
 pub const NAME: &str = "orders";

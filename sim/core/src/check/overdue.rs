@@ -8,7 +8,7 @@ use peer_ring_core::actor::Instant;
 use peer_ring_core::peer::{Body, Message, Request};
 
 use crate::check::Violation;
-use crate::world::NodeIndex;
+use crate::topology::NodeIndex;
 
 /// The name of this checker.
 pub const NAME: &str = "overdue";

@@ -25,9 +25,10 @@ use peer_ring_core::key::Key;
 use peer_ring_core::quorum::Need;
 
 use crate::check::Violation;
+use crate::topology::NodeIndex;
+use crate::world::World;
 use crate::world::cluster::Cluster;
 use crate::world::time::Time;
-use crate::world::{NodeIndex, World};
 
 /// The name of this checker.
 pub const NAME: &str = "prompt";

@@ -10,7 +10,7 @@ use peer_ring_core::ring::{Reason, Ring};
 
 use crate::check::Violation;
 use crate::story::Names;
-use crate::world::NodeIndex;
+use crate::topology::NodeIndex;
 
 /// The name of this checker.
 pub const NAME: &str = "proposals";

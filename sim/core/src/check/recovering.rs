@@ -8,7 +8,7 @@ use peer_ring_core::id::{Epoch, PartitionId};
 use peer_ring_core::peer::Request;
 
 use crate::check::Violation;
-use crate::world::NodeIndex;
+use crate::topology::NodeIndex;
 
 /// The name of this checker.
 pub const NAME: &str = "recovering";

@@ -16,7 +16,7 @@ use peer_ring_core::change::{Ballot, Batch, ChangeRequest, Slot, Snapshot, Step}
 use peer_ring_core::id::PartitionId;
 
 use crate::check::Violation;
-use crate::world::NodeIndex;
+use crate::topology::NodeIndex;
 use crate::world::time::Moment;
 
 /// The name of this checker.

@@ -16,7 +16,7 @@ use peer_ring_core::ring::{Reason, Ring, Strategy, Tenure};
 
 use crate::check::Violation;
 use crate::story::Names;
-use crate::world::NodeIndex;
+use crate::topology::NodeIndex;
 use crate::world::time::Time;
 
 /// The name of this checker.

@@ -8,7 +8,7 @@ use peer_ring_core::id::{Epoch, PartitionId};
 
 use crate::check::Violation;
 use crate::story::nodes;
-use crate::world::NodeIndex;
+use crate::topology::NodeIndex;
 
 /// The name of this checker.
 pub const NAME: &str = "sealed";

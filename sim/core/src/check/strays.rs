@@ -7,7 +7,8 @@
 use peer_ring_core::id::PartitionId;
 
 use crate::check::Violation;
-use crate::world::{NodeIndex, World};
+use crate::topology::NodeIndex;
+use crate::world::World;
 
 /// The name of this checker.
 pub const NAME: &str = "strays";

@@ -15,7 +15,7 @@ use peer_ring_core::reconfiguration::paxos::{Ballot, PaxosMessage, State};
 
 use crate::check::Violation;
 use crate::story::{Names, nodes};
-use crate::world::NodeIndex;
+use crate::topology::NodeIndex;
 use crate::world::time::Time;
 
 /// The name of this checker.

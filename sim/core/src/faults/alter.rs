@@ -9,9 +9,12 @@ use peer_ring_core::quorum::REPLICAS_MAX;
 use crate::faults::scope::draw_node;
 use crate::faults::{Begun, FaultEffect};
 use crate::schedule::words::{Words, Wrong};
+use crate::topology::NodeIndex;
+use crate::world::World;
+pub use crate::world::alteration::Alteration;
+use crate::world::alteration::CONSISTENCIES;
 use crate::world::random::Stream;
 use crate::world::reshape::Wish;
-use crate::world::{NodeIndex, World};
 
 /// An operator orders other settings for a namespace.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,25 +26,6 @@ pub struct Alter {
     /// Whether the change is cancelled if it is not done when the fault ends.
     pub gives_up: bool,
 }
-
-/// What a namespace is to become.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Alteration {
-    /// It has so many replicas, and quorums of a majority.
-    Replicas(u8),
-    /// Its consistency is `agreed`.
-    Agreed,
-    /// Its consistency is `quorum`.
-    Quorum,
-    /// Its consistency is `causal`.
-    Causal,
-}
-
-const CONSISTENCIES: [(Alteration, &str); 3] = [
-    (Alteration::Agreed, "agreed"),
-    (Alteration::Quorum, "quorum"),
-    (Alteration::Causal, "causal"),
-];
 
 impl Alter {
     /// Any alteration, which is seldom given up.
@@ -87,17 +71,5 @@ impl FaultEffect for Alter {
 impl fmt::Display for Alter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} to {}{}", self.at, self.to, if self.gives_up { " or-cancel" } else { "" })
-    }
-}
-
-impl fmt::Display for Alteration {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Replicas(n) => write!(f, "n={n}"),
-            _ => CONSISTENCIES
-                .iter()
-                .filter(|(it, _)| it == self)
-                .try_for_each(|(_, name)| f.write_str(name)),
-        }
     }
 }

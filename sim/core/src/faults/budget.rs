@@ -27,7 +27,8 @@
 use peer_ring_core::id::{PartitionId, Seat};
 use peer_ring_core::ring::Ring;
 
-use crate::world::{NodeIndex, World};
+use crate::topology::NodeIndex;
+use crate::world::World;
 
 /// Whether `node` may lose its memory now, and start again with what is on its disk.
 #[must_use]

@@ -8,8 +8,9 @@ use std::fmt;
 use crate::faults::scope::draw_node;
 use crate::faults::{Begun, FaultEffect};
 use crate::schedule::words::{Words, Wrong};
+use crate::topology::NodeIndex;
+use crate::world::World;
 use crate::world::random::Stream;
-use crate::world::{NodeIndex, World};
 
 /// The maximum number of calls in a burst.
 const CALLS_MAX: u32 = 100_000;

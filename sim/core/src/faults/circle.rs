@@ -6,10 +6,12 @@
 use std::fmt;
 use std::time::Duration;
 
-use crate::faults::{FaultEffect, Memory, Passage};
+use crate::faults::FaultEffect;
 use crate::schedule::words::{Words, Wrong};
+use crate::topology::{Hop, NodeIndex};
+use crate::world::Packet;
+use crate::world::passage::{Memory, Passage};
 use crate::world::random::Stream;
-use crate::world::{Hop, NodeIndex, Packet};
 
 /// Nodes form a circle, and each reaches only its neighbours.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -7,15 +7,12 @@
 
 use std::fmt;
 
-use bytes::Bytes;
-
-use crate::faults::{FaultEffect, Memory, Passage, Scope};
+use crate::faults::{FaultEffect, Scope};
 use crate::schedule::words::{Words, Wrong};
 use crate::world::Packet;
+pub use crate::world::damage::{Damage, How};
+use crate::world::passage::{Memory, Passage};
 use crate::world::random::{Chance, Stream};
-
-/// The maximum number of consecutive bytes with flipped bits.
-const BURST_BYTES_MAX: u64 = 4;
 
 /// Messages are corrupted in flight.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,24 +23,6 @@ pub struct Corrupt {
     pub chance: Chance,
     /// The kind of corruption.
     pub how: How,
-}
-
-/// How a message is changed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum How {
-    /// Some bits of one byte, or of a few in a row, are flipped.
-    Flip,
-    /// Its end is cut off.
-    Truncate,
-}
-
-/// The corruption of one message. It always changes the bytes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Damage {
-    /// How it is changed.
-    pub how: How,
-    /// An arbitrary number that selects the position.
-    pub place: u64,
 }
 
 impl Corrupt {
@@ -71,40 +50,6 @@ impl Corrupt {
     }
 }
 
-impl How {
-    /// All variants.
-    pub const ALL: [Self; 2] = [Self::Flip, Self::Truncate];
-
-    /// Its name.
-    #[must_use]
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Flip => "flip",
-            Self::Truncate => "truncate",
-        }
-    }
-}
-
-impl Damage {
-    /// Returns a corrupted copy of `bytes`, which must not be empty.
-    #[must_use]
-    pub fn apply(self, bytes: &[u8]) -> Bytes {
-        let mut stream = Stream::new(self.place, "damage", &[]);
-        let at = stream.index(bytes.len());
-        match self.how {
-            How::Truncate => Bytes::copy_from_slice(&bytes[..at]),
-            How::Flip => {
-                let mut bytes = bytes.to_vec();
-                let burst = usize::try_from(stream.within(1..=BURST_BYTES_MAX)).expect("a few");
-                for byte in bytes[at..].iter_mut().take(burst) {
-                    *byte ^= u8::try_from(stream.within(1..=255)).expect("a byte");
-                }
-                bytes.into()
-            }
-        }
-    }
-}
-
 impl FaultEffect for Corrupt {
     fn touch(&self, packet: Packet, memory: &mut Memory, passage: &mut Passage) {
         if self.scope.covers(packet.hop)
@@ -118,23 +63,5 @@ impl FaultEffect for Corrupt {
 impl fmt::Display for Corrupt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {} {}", self.scope, self.chance, self.how.as_str())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn what_is_damaged_is_never_as_it_was() {
-        for place in 0..2_000 {
-            for how in How::ALL {
-                let bytes = vec![7; 1 + place % 40];
-                let damage = Damage { how, place: place as u64 };
-                let damaged = damage.apply(&bytes);
-                assert_ne!(damaged, bytes, "{damage:?}");
-                assert_eq!(damaged, damage.apply(&bytes), "it is the same each time");
-            }
-        }
     }
 }

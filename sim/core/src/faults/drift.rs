@@ -5,8 +5,9 @@ use std::fmt;
 use crate::faults::scope::draw_node;
 use crate::faults::{Begun, FaultEffect};
 use crate::schedule::words::{Words, Wrong};
+use crate::topology::NodeIndex;
+use crate::world::World;
 use crate::world::random::Stream;
-use crate::world::{NodeIndex, World};
 
 /// A clock runs too fast or too slow.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,9 +5,10 @@
 
 use std::fmt;
 
-use crate::faults::{FaultEffect, Memory, Passage, Scope};
+use crate::faults::{FaultEffect, Scope};
 use crate::schedule::words::{Words, Wrong};
 use crate::world::Packet;
+use crate::world::passage::{Memory, Passage};
 use crate::world::random::{Chance, Stream};
 
 /// Messages are lost.

@@ -3,12 +3,14 @@
 use std::fmt;
 use std::time::Duration;
 
+use crate::faults::FaultEffect;
 use crate::faults::scope::draw_hop;
-use crate::faults::{FaultEffect, Memory, Passage};
 use crate::schedule::span::Span;
 use crate::schedule::words::{Words, Wrong};
+use crate::topology::Hop;
+use crate::world::Packet;
+use crate::world::passage::{Memory, Passage};
 use crate::world::random::Stream;
-use crate::world::{Hop, Packet};
 
 /// Nothing gets through in one direction, half of the time.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -8,8 +8,9 @@ use crate::faults::budget;
 use crate::faults::scope::draw_node;
 use crate::faults::{Begun, FaultEffect};
 use crate::schedule::words::{Words, Wrong};
+use crate::topology::NodeIndex;
+use crate::world::World;
 use crate::world::random::Stream;
-use crate::world::{NodeIndex, World};
 
 /// A node hands off its data and leaves.
 #[derive(Clone, Debug, PartialEq, Eq)]

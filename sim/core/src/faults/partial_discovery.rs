@@ -6,8 +6,9 @@ use std::fmt;
 use crate::faults::scope::draw_node;
 use crate::faults::{Begun, FaultEffect};
 use crate::schedule::words::{Words, Wrong};
+use crate::topology::NodeIndex;
+use crate::world::World;
 use crate::world::random::Stream;
-use crate::world::{NodeIndex, World};
 
 /// Discovery does not show some nodes to a node.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -3,11 +3,13 @@
 
 use std::fmt;
 
+use crate::faults::FaultEffect;
 use crate::faults::scope::draw_hop;
-use crate::faults::{FaultEffect, Memory, Passage};
 use crate::schedule::words::{Words, Wrong};
+use crate::topology::Hop;
+use crate::world::Packet;
+use crate::world::passage::{Memory, Passage};
 use crate::world::random::{Chance, Stream};
-use crate::world::{Hop, Packet};
 
 /// Probes are lost in one direction.
 #[derive(Clone, Debug, PartialEq, Eq)]

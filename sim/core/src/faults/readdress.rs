@@ -10,8 +10,9 @@ use crate::faults::budget;
 use crate::faults::scope::draw_hop;
 use crate::faults::{Begun, FaultEffect};
 use crate::schedule::words::{Words, Wrong};
+use crate::topology::Hop;
+use crate::world::World;
 use crate::world::random::Stream;
-use crate::world::{Hop, World};
 
 /// The address of a node that is away leads to another one.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -13,8 +13,9 @@ use std::fmt;
 use crate::faults::budget;
 use crate::faults::{Begun, FaultEffect};
 use crate::schedule::words::{Words, Wrong};
+use crate::topology::NodeIndex;
+use crate::world::World;
 use crate::world::random::Stream;
-use crate::world::{NodeIndex, World};
 
 /// Nodes are permanently lost, and an operator declares them lost.
 #[derive(Clone, Debug, PartialEq, Eq)]

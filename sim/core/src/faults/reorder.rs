@@ -6,10 +6,11 @@
 use std::fmt;
 use std::time::Duration;
 
-use crate::faults::{FaultEffect, Memory, Passage, Scope};
+use crate::faults::{FaultEffect, Scope};
 use crate::schedule::span::Span;
 use crate::schedule::words::{Words, Wrong};
 use crate::world::Packet;
+use crate::world::passage::{Memory, Passage};
 use crate::world::random::{Chance, Stream};
 
 /// Messages overtake each other.

@@ -10,9 +10,10 @@ use peer_ring_core::key::Partitions;
 use crate::faults::scope::draw_node;
 use crate::faults::{Begun, FaultEffect};
 use crate::schedule::words::{Words, Wrong};
+use crate::topology::NodeIndex;
+use crate::world::World;
 use crate::world::random::Stream;
 use crate::world::reshape::Wish;
-use crate::world::{NodeIndex, World};
 
 /// An operator orders another number of partitions.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -3,8 +3,8 @@
 use std::fmt;
 
 use crate::schedule::words::{Words, Wrong};
+use crate::topology::{Hop, NodeIndex};
 use crate::world::random::Stream;
-use crate::world::{Hop, NodeIndex};
 
 /// A set of hops between nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

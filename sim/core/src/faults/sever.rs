@@ -8,8 +8,9 @@ use std::fmt;
 use crate::faults::scope::draw_hop;
 use crate::faults::{Begun, FaultEffect};
 use crate::schedule::words::{Words, Wrong};
+use crate::topology::Hop;
+use crate::world::World;
 use crate::world::random::Stream;
-use crate::world::{Hop, World};
 
 /// Links break and are re-established.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,11 +6,13 @@
 use std::fmt;
 use std::time::Duration;
 
-use crate::faults::{FaultEffect, Memory, Passage};
+use crate::faults::FaultEffect;
 use crate::schedule::span::Span;
 use crate::schedule::words::{Words, Wrong};
+use crate::topology::{Hop, NodeIndex};
+use crate::world::Packet;
+use crate::world::passage::{Memory, Passage};
 use crate::world::random::Stream;
-use crate::world::{Hop, NodeIndex, Packet};
 
 /// Nodes are cut off one by one, and let in again in another order.
 #[derive(Clone, Debug, PartialEq, Eq)]

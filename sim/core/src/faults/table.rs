@@ -12,6 +12,7 @@ use crate::faults::{
     Replace, Sever, Slow, SlowDisk, StaleDiscovery, Swizzle, Unsynced, Upgrade,
 };
 use crate::schedule::words::{Words, Wrong};
+use crate::world::network::LinkFault;
 use crate::world::random::Stream;
 
 /// Names that faults have elsewhere, and those that they have here.
@@ -51,6 +52,16 @@ macro_rules! faults {
             pub fn meddler(&self) -> &dyn FaultEffect {
                 match self {
                     $(Self::$fault(fault) => fault,)*
+                }
+            }
+
+            /// The fault as the network holds it; `None` for a node fault, which affects no message.
+            pub(super) fn into_link_fault(self) -> Option<Box<dyn LinkFault>> {
+                if self.kind().is_of_node() {
+                    return None;
+                }
+                match self {
+                    $(Self::$fault(fault) => Some(Box::new(fault)),)*
                 }
             }
 

@@ -12,8 +12,9 @@ use crate::faults::budget;
 use crate::faults::scope::draw_node;
 use crate::faults::{Begun, FaultEffect};
 use crate::schedule::words::{Words, Wrong};
+use crate::topology::NodeIndex;
+use crate::world::World;
 use crate::world::random::Stream;
-use crate::world::{NodeIndex, World};
 
 /// A node is started again with another version of the wire.
 #[derive(Clone, Debug, PartialEq, Eq)]

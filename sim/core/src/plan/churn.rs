@@ -6,10 +6,11 @@ use crate::faults::{Evict, Fault, Join, Kind, Leave, Scheduled};
 use crate::plan::draw::millis;
 use crate::plan::faults::{SETTLED_AFTER, Swarm};
 use crate::subject::Sizes;
+use crate::topology::NodeIndex;
+use crate::world::Activity;
 use crate::world::cluster::Cluster;
 use crate::world::random::{Chance, Stream};
 use crate::world::time::Time;
-use crate::world::{Activity, NodeIndex};
 
 /// How long past the eviction timeout a node stays down when it is to be evicted.
 const EVICTED_MS: std::ops::RangeInclusive<u64> = 300..=2_500;

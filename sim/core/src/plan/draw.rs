@@ -11,11 +11,10 @@ use peer_ring_proto::WireVersion;
 use peer_ring_proto::hello::Protocols;
 
 use crate::faults::Kind;
-use crate::plan::{
-    Patience, Plan, Planned, Swarm, churn, evictions, faults, founding, gone, lasting, reshaping,
-};
+use crate::plan::{Swarm, churn, evictions, faults, founding, gone, lasting, reshaping};
+use crate::subject::plan::{Patience, Plan, Planned};
 use crate::subject::{Sizes, Subject};
-use crate::world::NodeIndex;
+use crate::topology::NodeIndex;
 use crate::world::cluster::{Cluster, Latency};
 use crate::world::random::{Chance, Stream};
 use crate::world::time::Time;

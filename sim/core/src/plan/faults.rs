@@ -7,11 +7,12 @@ use peer_ring_proto::WireVersion;
 
 use crate::faults::{Crash, Fault, Jump, Kind, Replace, Scheduled, Unsynced, Upgrade};
 use crate::plan::draw::millis;
+use crate::topology::NodeIndex;
+use crate::world::Activity;
 use crate::world::cluster::Cluster;
 use crate::world::random::{Chance, Stream};
 use crate::world::source::Source;
 use crate::world::time::Time;
-use crate::world::{Activity, NodeIndex};
 
 /// Faults begin after this: by then a cluster is whole.
 pub(super) const SETTLED_AFTER: Duration = Duration::from_secs(1);

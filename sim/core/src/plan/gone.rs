@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::faults::{Fault, Kind, Recover, Scheduled};
 use crate::plan::draw::millis;
 use crate::plan::faults::{SETTLED_AFTER, Swarm};
-use crate::world::NodeIndex;
+use crate::topology::NodeIndex;
 use crate::world::cluster::Cluster;
 use crate::world::random::Stream;
 use crate::world::time::Time;

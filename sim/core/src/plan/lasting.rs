@@ -7,10 +7,10 @@
 use std::time::Duration;
 
 use crate::faults::{Fault, Kind, Pause, Scheduled};
-use crate::plan::Patience;
 use crate::plan::faults::{SETTLED_AFTER, Swarm};
 use crate::subject::Sizes;
-use crate::world::NodeIndex;
+use crate::subject::plan::Patience;
+use crate::topology::NodeIndex;
 use crate::world::random::Stream;
 use crate::world::time::Time;
 

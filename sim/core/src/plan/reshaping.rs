@@ -7,10 +7,11 @@ use peer_ring_core::ring::Strategy;
 use peer_ring_proto::hello::Protocols;
 
 use crate::faults::{Alter, Fault, Kind, Repartition, Scheduled};
+use crate::plan::Swarm;
 use crate::plan::draw::millis;
 use crate::plan::faults::{SETTLED_AFTER, draw_one};
-use crate::plan::{Plan, Swarm};
 use crate::subject::Subject;
+use crate::subject::plan::Plan;
 use crate::world::Activity;
 use crate::world::random::Stream;
 use crate::world::time::Time;

@@ -14,20 +14,16 @@ use peer_ring_core::id::CallerId;
 use peer_ring_core::key::Key;
 use peer_ring_core::quorum::Need;
 
-use crate::plan::{Patience, Plan, Planned};
+pub use crate::callers::{AUDITOR, EXTRA_CALLS_MAX, OPENER};
 use crate::subject::dialogue::{Dialogue, Turn};
 use crate::subject::journal::{Entry, Outcome};
+use crate::subject::plan::{Patience, Plan, Planned};
 use crate::subject::{Asking, EntryOf, JournalOf, Subject};
+use crate::topology::NodeIndex;
+use crate::world::World;
 use crate::world::random::Stream;
 use crate::world::time::Time;
-use crate::world::{NodeIndex, World};
 
-/// The client that makes the last calls, after the others have finished.
-pub const AUDITOR: u32 = u32::MAX;
-/// The client that makes the opening calls, before all others.
-pub const OPENER: u32 = AUDITOR - 1;
-/// The maximum number of calls of the auditor, and of the opener.
-pub const EXTRA_CALLS_MAX: u32 = 1 << 16;
 /// The timeout of each call on the healed cluster.
 pub const TIMEOUT_AFTER_HEAL: Duration = Duration::from_secs(2);
 /// The length of a [`Turn::Pause`].

@@ -6,9 +6,9 @@
 
 use std::fmt;
 
-use crate::plan::Plan;
 use crate::run;
 use crate::subject::Subject;
+use crate::subject::plan::Plan;
 use crate::world::trace::{self, Line, Trace};
 
 /// The point where two supposedly identical runs diverge.

@@ -21,10 +21,11 @@ use peer_ring_core::rare::Mark;
 
 use crate::check::Violation;
 use crate::faults::Kind;
-use crate::plan::{Plan, Swarm};
+use crate::plan::Swarm;
 use crate::run::panics;
 use crate::run::{self, Operations, Outcomes};
 use crate::subject::Subject;
+use crate::subject::plan::Plan;
 
 /// How often to check for an overlong run while nothing else happens.
 const LOOKS_EVERY: Duration = Duration::from_millis(500);

@@ -10,7 +10,7 @@ use peer_ring_core::storage::Durability;
 
 use crate::schedule::span::Span;
 use crate::schedule::words::{Words, Wrong};
-use crate::world::NodeIndex;
+use crate::topology::NodeIndex;
 use crate::world::cluster::{self, Cluster, Discovery};
 use crate::world::source::Source;
 

@@ -16,13 +16,14 @@ use peer_ring_proto::hello::Protocols;
 
 use crate::check::Class;
 use crate::faults::{Fault, Scheduled};
-use crate::plan::{Patience, Plan, Planned};
 use crate::schedule::words::{Words, Wrong};
 use crate::schedule::{Found, Schedule, VERSION, cluster};
+use crate::subject::plan::{Patience, Plan, Planned};
 use crate::subject::{Sizes, Subject};
+use crate::topology::NodeIndex;
+use crate::world::Activity;
 use crate::world::cluster::{Cluster, Discovery, Latency};
 use crate::world::time::Time;
-use crate::world::{Activity, NodeIndex};
 
 /// The maximum number of nodes in a cluster.
 const NODES_MAX: u8 = 100;

@@ -19,11 +19,11 @@ mod sooner;
 mod wander;
 
 use crate::check::Violation;
-use crate::plan::Plan;
 use crate::run::Outcomes;
 use crate::run::panics;
 use crate::schedule::shrink::erased::{Draft, ErasedSubject, Trial, Typed};
 use crate::subject::Subject;
+use crate::subject::plan::Plan;
 use crate::world::random::Stream;
 
 /// The number of neighbouring plans to try per step before a plan counts as minimal, and the limit

@@ -7,9 +7,9 @@ use std::time::Duration;
 use peer_ring_proto::WireVersion;
 
 use crate::schedule::span;
+use crate::topology::{Hop, NodeIndex};
 use crate::world::random::Chance;
 use crate::world::time::Time;
-use crate::world::{Hop, NodeIndex};
 
 /// The unread rest of a line.
 #[derive(Clone, Copy, Debug)]

@@ -4,11 +4,11 @@ use peer_ring_core::coordinator;
 use peer_ring_core::ring::Strategy;
 use peer_ring_proto::hello::Protocols;
 
-use crate::plan::{Patience, Plan, Planned};
 use crate::schedule::span::Span;
 use crate::schedule::{Schedule, VERSION, cluster};
 use crate::subject::Subject;
-use crate::world::NodeIndex;
+use crate::subject::plan::{Patience, Plan, Planned};
+use crate::topology::NodeIndex;
 use crate::world::random::Chance;
 use crate::world::time::Time;
 

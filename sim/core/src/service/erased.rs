@@ -6,7 +6,8 @@ use std::sync::Arc;
 use peer_ring_core::service::{Service, Start};
 
 use crate::service::Services;
-use crate::world::{NodeIndex, ServiceEvent, World};
+use crate::topology::NodeIndex;
+use crate::world::{ServiceEvent, World};
 
 /// The services of a run, for a driver that does not know their types.
 #[derive(Default)]

@@ -9,7 +9,7 @@ use peer_ring_core::app::App;
 use peer_ring_core::ring::Placement;
 use peer_ring_core::service::{Service, Start};
 
-use crate::plan::{Plan, Swarm};
+use crate::plan::Swarm;
 use crate::run::swarm::{self, Report};
 use crate::run::{self, Outcomes};
 use crate::schedule::{self, Mistake};
@@ -17,6 +17,7 @@ use crate::service::{AnyServices, SERVICES_MAX};
 use crate::simulation::user_app::{AddService, Former};
 use crate::simulation::{Found, Seen, UserApp};
 use crate::subject::Subject;
+use crate::subject::plan::Plan;
 use crate::world::random::Stream;
 
 /// The default number of seeds.

@@ -5,12 +5,13 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::check::Violation;
-use crate::plan::{Plan, Swarm};
+use crate::plan::Swarm;
 use crate::run;
 use crate::schedule::shrink::{self, Shrunk};
 use crate::schedule::{self, Schedule};
 use crate::story::diagram;
 use crate::subject::Subject;
+use crate::subject::plan::Plan;
 
 /// The maximum number of plans to try while shrinking.
 const TRIES_MAX: u64 = 5_000;

@@ -16,10 +16,11 @@ use peer_ring_proto::hello::Protocols;
 use super::{Simulation, TIMEOUT};
 use crate::faults::{Delay, Fault, Scope};
 use crate::subject::ask;
+use crate::topology::NodeIndex;
 use crate::world::cluster::{Cluster, Latency};
 use crate::world::random::Chance;
 use crate::world::trace::Trace;
-use crate::world::{Happening, NodeIndex, World};
+use crate::world::{Happening, World};
 
 const EVICT_AFTER: Duration = Duration::from_secs(60);
 const VALUE: [u8; 100] = [7; 100];

@@ -11,10 +11,10 @@ use peer_ring_core::ring::Placement;
 use serde::Serialize;
 
 use crate::check::Violation;
-use crate::plan::Planned;
 use crate::service::AnyServices;
 use crate::story::{AppWords, Words};
 use crate::subject::journal::Journal;
+use crate::subject::plan::Planned;
 use crate::subject::{Asking, Caller, EntryOf, JournalOf, Sizes, Subject, ask};
 use crate::world::random::Stream;
 

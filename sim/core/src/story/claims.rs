@@ -1,12 +1,13 @@
 //! Each checker's guarantee in one sentence, for violation reports.
 
+use std::collections::BTreeSet;
+
 use crate::check::{
     collected, convergence, dropped, idle, links, liveness, moves, orders, overdue, prompt,
     proposals, recovering, registers, resources, ring, sealed, shape, strays, votes,
 };
-
-/// The names of checkers, each with its claim.
-pub type Claims = &'static [(&'static str, &'static str)];
+use crate::story::words::Claims;
+use crate::story::{Story, Violation};
 
 /// The guarantees that are checked for every app.
 pub const OF_ALL: Claims = &[
@@ -44,6 +45,41 @@ pub const OF_ALL: Claims = &[
     (strays::NAME, "in the end records lie on the owners of their key, and nowhere else"),
     (votes::NAME, "a voter never goes back behind a ballot that it nor forgets a vote"),
 ];
+
+impl Story {
+    /// Records the violation, its checker, and the operations to blame.
+    ///
+    /// The detection time is when the last of these operations returned, or the end of the story if
+    /// there are none.
+    pub fn accuse(
+        &mut self,
+        class: &str,
+        checker: &str,
+        text: &str,
+        guilty: impl IntoIterator<Item = u64>,
+    ) {
+        let guilty: Vec<u64> = guilty.into_iter().collect();
+        let (mut at, mut keys, mut partitions) = (None, BTreeSet::new(), BTreeSet::new());
+        for operation in &mut self.operations {
+            if guilty.contains(&operation.id) {
+                operation.is_guilty = true;
+                keys.insert(operation.key);
+                partitions.insert(operation.partition);
+                at = at.max(Some(operation.returned.unwrap_or(operation.invoked)));
+            }
+        }
+        self.violation = Some(Violation {
+            class: class.to_owned(),
+            checker: checker.to_owned(),
+            claim: of(checker, self.claims).unwrap_or_default().to_owned(),
+            text: text.to_owned(),
+            at: at.unwrap_or(self.end),
+            keys,
+            partitions,
+            ring: None,
+        });
+    }
+}
 
 /// What a checker claims, if that is known.
 pub fn of(checker: &str, more: Claims) -> Option<&'static str> {

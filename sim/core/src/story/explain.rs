@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use peer_ring_core::peer::Lane;
 
-use crate::plan::Plan;
 use crate::run::{self, Watched};
 use crate::schedule::span::Span as Shown;
 use crate::story::names::{self, client};
 use crate::story::{Fate, Message, Span, SpanKind, Story, Violation};
 use crate::subject::journal::{Entry, Outcome};
+use crate::subject::plan::Plan;
 use crate::subject::{EntryOf, Subject};
 use crate::world::time::{Moment, Time};
 

@@ -9,8 +9,8 @@ use peer_ring_core::peer::Body;
 use peer_ring_core::reconfiguration::paxos::{Ballot, PaxosMessage};
 use peer_ring_core::record::{Record, Version};
 
-use crate::run::clients::{AUDITOR, EXTRA_CALLS_MAX, OPENER};
-use crate::world::NodeIndex;
+use crate::callers::{AUDITOR, EXTRA_CALLS_MAX, OPENER};
+use crate::topology::NodeIndex;
 use crate::world::clock::EPOCH_MS;
 
 /// The number of counter values per millisecond in a stamp.

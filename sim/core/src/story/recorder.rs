@@ -19,10 +19,10 @@ use crate::story::words::plain;
 use crate::story::{
     Arrival, Decided, Fate, Message, Operation, Outcome, Reception, Span, SpanKind, Story, Words,
 };
+use crate::topology::{Hop, NodeIndex};
 use crate::world::clock::EPOCH_MS;
-use crate::world::network::Arrivals;
+use crate::world::passage::Arrivals;
 use crate::world::time::Time;
-use crate::world::{Hop, NodeIndex};
 
 /// What a message is about.
 #[derive(Clone, Copy, Default)]

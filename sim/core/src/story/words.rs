@@ -10,10 +10,11 @@ use peer_ring_core::app::App;
 use peer_ring_core::id::AppId;
 use serde::Serialize;
 
-use crate::story::Claims;
-
 /// The maximum number of bytes shown of a value.
 const SHOWN_BYTES_MAX: usize = 48;
+
+/// The names of checkers, each with its claim.
+pub type Claims = &'static [(&'static str, &'static str)];
 
 /// Formats an app's bytes as short descriptions.
 pub trait Words {

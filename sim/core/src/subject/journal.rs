@@ -7,7 +7,7 @@
 use peer_ring_core::actor::Wall;
 use peer_ring_core::failure::Failure;
 
-use crate::world::NodeIndex;
+use crate::topology::NodeIndex;
 use crate::world::losses::Renewal;
 use crate::world::time::Moment;
 

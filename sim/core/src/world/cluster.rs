@@ -11,7 +11,7 @@ use peer_ring_core::storage::Durability;
 use peer_ring_core::{coordinator, membership};
 use peer_ring_proto::hello::Protocols;
 
-use crate::world::NodeIndex;
+use crate::topology::NodeIndex;
 use crate::world::random::{Chance, Stream};
 use crate::world::source::Source;
 

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use peer_ring_core::peer::{Body, Message};
 use peer_ring_proto::{RawFrame, WireError, WireLimits, WireVersion};
 
-use crate::faults::Damage;
+use crate::world::damage::Damage;
 
 /// The maximum overhead of a frame.
 const FRAME_EXTRA_BYTES: usize = 64;

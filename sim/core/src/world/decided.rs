@@ -5,8 +5,8 @@ use std::sync::Arc;
 use peer_ring_core::ring::{Member, Reason, Ring, Tenure};
 
 use crate::check::{Violation, moves, ring, shape};
+use crate::topology::NodeIndex;
 use crate::world::World;
-use crate::world::event::NodeIndex;
 
 impl World {
     /// Checks a ring that no node has followed before: which voters decided it, and what it moves.

@@ -32,9 +32,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use peer_ring_core::membership::Fact;
 use peer_ring_core::wiring::ControlIn;
 
+use crate::topology::NodeIndex;
 use crate::world::World;
 use crate::world::cluster::Cluster;
-use crate::world::event::{Event, NodeEvent, NodeIndex};
+use crate::world::event::{Event, NodeEvent};
 use crate::world::source::Source;
 use outage::{Outage, OutageEdge};
 use registry::{Dialect, RegistryModel};

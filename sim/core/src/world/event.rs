@@ -2,7 +2,6 @@
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
-use std::fmt;
 
 use peer_ring_core::coordinator::Ask;
 use peer_ring_core::id::{ActorId, CallerId};
@@ -11,51 +10,11 @@ use peer_ring_core::reconfiguration::node_status::Report;
 use peer_ring_core::storage::Loaded;
 use peer_ring_proto::WireVersion;
 
+pub use crate::topology::{Hop, NodeIndex};
 use crate::world::codec::EncodedFrame;
 use crate::world::discovery::DiscoveryEvent;
 use crate::world::operator::GoOnWithout;
 use crate::world::time::Time;
-
-/// A node of the world, by number. It is shown, and named, `n1` and so on.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct NodeIndex(pub u8);
-
-impl NodeIndex {
-    /// The number as an index.
-    #[must_use]
-    pub fn at(self) -> usize {
-        usize::from(self.0)
-    }
-}
-
-impl fmt::Display for NodeIndex {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "n{}", u16::from(self.0) + 1)
-    }
-}
-
-/// The directed path from one node to another.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Hop {
-    /// The sender.
-    pub from: NodeIndex,
-    /// The receiver.
-    pub to: NodeIndex,
-}
-
-impl Hop {
-    /// The reverse direction.
-    #[must_use]
-    pub fn back(self) -> Self {
-        Self { from: self.to, to: self.from }
-    }
-}
-
-impl fmt::Display for Hop {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} -> {}", self.from, self.to)
-    }
-}
 
 /// Something that happens at one moment.
 #[derive(Clone, Debug)]

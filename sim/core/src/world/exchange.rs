@@ -5,7 +5,8 @@ use peer_ring_core::key::{Key, Partitions};
 use peer_ring_core::replica::{TableStats, Watermark};
 use peer_ring_proto::WireVersion;
 
-use crate::world::{NodeIndex, World};
+use crate::topology::NodeIndex;
+use crate::world::World;
 
 impl World {
     /// Whether some owner has a fence that is not collected yet, be there tombstones below it or not.

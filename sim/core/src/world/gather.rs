@@ -3,8 +3,9 @@
 use peer_ring_core::actor::Actor;
 use peer_ring_core::wiring::ShardIn;
 
+use crate::topology::NodeIndex;
 use crate::world::World;
-use crate::world::event::{Event, NodeEvent, NodeIndex};
+use crate::world::event::{Event, NodeEvent};
 
 impl World {
     pub(super) fn gathers(&self) -> bool {

@@ -8,10 +8,11 @@ use peer_ring_proto::hello::Protocols;
 
 use peer_ring_core::wiring::ShardIn;
 
-use crate::faults::Fault;
 use crate::story::SpanKind;
+use crate::topology::{Hop, NodeIndex};
 use crate::world::disk::Disk;
-use crate::world::event::{Event, Hop, NodeIndex};
+use crate::world::event::Event;
+use crate::world::network::LinkFault;
 use crate::world::node::Node;
 use crate::world::random::Stream;
 use crate::world::time::Time;
@@ -262,13 +263,14 @@ impl World {
         self.hang_up_between(between);
     }
 
-    /// Starts applying a fault to messages.
-    pub fn meddle(&mut self, id: u32, fault: Fault) {
-        self.count([7, id.into(), 0], &[], format_args!("#{id} begins: {fault}"));
-        let text = fault.to_string();
+    /// Notes that the fault described by `text` begins, and applies it to messages if it affects any.
+    pub(crate) fn begin_fault(&mut self, id: u32, text: String, fault: Option<Box<dyn LinkFault>>) {
+        self.count([7, id.into(), 0], &[], format_args!("#{id} begins: {text}"));
         self.tell_recorder(|recorder, now| recorder.begin(now, SpanKind::Fault(id), text));
-        let stream = Stream::new(self.seed, "fault", &[id.into()]);
-        self.network.add(id, fault, self.now.at, stream);
+        if let Some(fault) = fault {
+            let stream = Stream::new(self.seed, "fault", &[id.into()]);
+            self.network.activate(id, fault, self.now.at, stream);
+        }
     }
 
     /// Stops applying a fault to messages.

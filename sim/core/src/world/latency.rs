@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use crate::world::{Hop, World};
+use crate::topology::Hop;
+use crate::world::World;
 
 impl World {
     /// Replaces the random latency of `hop` with exactly `span` from now on.

@@ -6,8 +6,9 @@ use peer_ring_core::reconfiguration::policy::Order;
 use peer_ring_core::storage::Order as StorageOrder;
 use peer_ring_core::wiring::{ControlIn, Shard, ShardIn};
 
+use crate::topology::NodeIndex;
 use crate::world::disk::Disk;
-use crate::world::event::{Event, NodeEvent, NodeIndex};
+use crate::world::event::{Event, NodeEvent};
 use crate::world::node::Node;
 use crate::world::time::{Moment, Time};
 use crate::world::{Happening, NOBODY, World};

@@ -20,8 +20,9 @@ use peer_ring_core::wiring::{ControlIn, ShardIn};
 use peer_ring_proto::WireVersion;
 use peer_ring_proto::hello::{self, Hello, PeerIdentity, Purpose};
 
+use crate::topology::{Hop, NodeIndex};
 use crate::world::World;
-use crate::world::event::{Event, Hop, NodeEvent, NodeIndex, Session};
+use crate::world::event::{Event, NodeEvent, Session};
 use crate::world::network::{CONNECT_TIMEOUT, LANES, hops_from};
 
 /// The retry interval for a broken-link notification that cannot be delivered.

@@ -8,8 +8,9 @@ use peer_ring_core::replica::ReplicaMetadata;
 use peer_ring_core::storage::{Load, Loaded, MetadataKey};
 use peer_ring_core::wiring::ShardIn;
 
+use crate::topology::NodeIndex;
 use crate::world::World;
-use crate::world::event::{Event, NodeEvent, NodeIndex};
+use crate::world::event::{Event, NodeEvent};
 use crate::world::node::Node;
 
 impl World {

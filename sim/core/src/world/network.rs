@@ -12,9 +12,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use peer_ring_core::peer::Lane;
 
-use crate::faults::{Damage, Fault, Memory, Passage};
+use crate::topology::{Hop, NodeIndex};
 use crate::world::cluster::Latency;
-use crate::world::event::{Hop, NodeIndex, Session};
+use crate::world::event::Session;
+pub use crate::world::passage::Arrivals;
+use crate::world::passage::{Memory, Passage};
 use crate::world::random::Stream;
 use crate::world::time::Time;
 
@@ -80,17 +82,13 @@ pub struct Packet {
     pub intensity: u32,
 }
 
-/// When a message and its duplicate arrive.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Arrivals {
-    /// When it arrives; `None` when it is lost.
-    pub first: Option<Time>,
-    /// When it arrives again, if it does.
-    pub again: Option<Time>,
-    /// The corruption applied in flight, if any.
-    pub damage: Option<Damage>,
-    /// Whether the message was rejected before it left its node.
-    pub is_refused: bool,
+/// A fault as the network sees it.
+pub(crate) trait LinkFault: Send + Sync {
+    /// Applies the fault to a message in flight.
+    fn touch(&self, packet: Packet, memory: &mut Memory, passage: &mut Passage);
+
+    /// Whether the fault completely cuts `hop` once it has lasted for `age`.
+    fn cuts(&self, hop: Hop, age: Duration) -> bool;
 }
 
 /// One end of a link: what one node knows of it, and what it has sent over it.
@@ -109,7 +107,7 @@ struct LinkEnd {
 /// An active link fault.
 struct ActiveFault {
     id: u32,
-    fault: Fault,
+    fault: Box<dyn LinkFault>,
     memory: Memory,
 }
 
@@ -333,18 +331,20 @@ impl Network {
     /// Whether `hop` is completely cut.
     #[must_use]
     pub fn is_cut(&self, now: Time, hop: Hop) -> bool {
-        let cuts =
-            |active: &ActiveFault| active.fault.meddler().cuts(hop, now.since(active.memory.began));
+        let cuts = |active: &ActiveFault| active.fault.cuts(hop, now.since(active.memory.began));
         self.faults.iter().any(cuts)
     }
 
     /// Activates a fault.
-    pub fn add(&mut self, id: u32, fault: Fault, began: Time, stream: Stream) {
-        // Node faults do not affect messages.
-        if !fault.kind().is_of_node() {
-            let memory = Memory { stream, began, busy_until: Time::ZERO };
-            self.faults.push(ActiveFault { id, fault, memory });
-        }
+    pub(crate) fn activate(
+        &mut self,
+        id: u32,
+        fault: Box<dyn LinkFault>,
+        began: Time,
+        stream: Stream,
+    ) {
+        let memory = Memory { stream, began, busy_until: Time::ZERO };
+        self.faults.push(ActiveFault { id, fault, memory });
     }
 
     /// Ends a fault.
@@ -356,7 +356,7 @@ impl Network {
     fn pass(&mut self, packet: Packet) -> Passage {
         let mut passage = Passage::default();
         for ActiveFault { fault, memory, .. } in &mut self.faults {
-            fault.meddler().touch(packet, memory, &mut passage);
+            fault.touch(packet, memory, &mut passage);
         }
         passage
     }

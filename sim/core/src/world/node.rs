@@ -18,10 +18,11 @@ use peer_ring_core::wiring::{Control, ControlSettings, Shard, ShardSettings};
 use peer_ring_proto::hello::Protocols;
 
 use crate::check::fences::Fences;
+use crate::topology::NodeIndex;
 use crate::world::clock::Clock;
 use crate::world::cluster::Cluster;
 use crate::world::disk::{Disk, DiskContents};
-use crate::world::event::{NodeEvent, NodeIndex};
+use crate::world::event::NodeEvent;
 use crate::world::random::Stream;
 use crate::world::source::Source;
 use crate::world::time::{Moment, Time};

@@ -7,7 +7,8 @@ use peer_ring_core::reconfiguration::policy::{Order, OrderRefused};
 use peer_ring_core::wiring::ControlIn;
 
 use crate::story::nodes;
-use crate::world::event::{Event, NodeIndex};
+use crate::topology::NodeIndex;
+use crate::world::event::Event;
 use crate::world::reshape::RESHAPER;
 use crate::world::{NOBODY, World};
 

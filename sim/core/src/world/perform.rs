@@ -12,8 +12,9 @@ use peer_ring_core::ring::Ring;
 use peer_ring_core::view::View;
 use peer_ring_core::wiring::{ControlIn, ControlOut, Shard, ShardIn, ShardOut, actor_of};
 
+use crate::topology::{Hop, NodeIndex};
 use crate::world::disk::Disk;
-use crate::world::event::{Event, Hop, NodeEvent, NodeIndex};
+use crate::world::event::{Event, NodeEvent};
 use crate::world::service::{SERVICES, ServiceEvent};
 use crate::world::time::Moment;
 use crate::world::{Activity, Happening, NOBODY, Packet, World, codec};

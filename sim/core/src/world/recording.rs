@@ -7,9 +7,10 @@ use peer_ring_core::wiring::Shard;
 
 use crate::story::recorder::Recorder;
 use crate::story::{SpanKind, Story, Words};
+use crate::topology::{Hop, NodeIndex};
 use crate::world::World;
-use crate::world::event::{Hop, NodeEvent, NodeIndex};
-use crate::world::network::Arrivals;
+use crate::world::event::NodeEvent;
+use crate::world::passage::Arrivals;
 use crate::world::time::Time;
 
 impl World {

@@ -11,8 +11,9 @@ use peer_ring_core::reconfiguration::policy::{Define, Order};
 use peer_ring_core::ring::{Definitions, Goal, Ring, Tenure};
 use peer_ring_core::wiring::ControlIn;
 
-use crate::faults::Alteration;
-use crate::world::event::{Event, NodeIndex};
+use crate::topology::NodeIndex;
+use crate::world::alteration::Alteration;
+use crate::world::event::Event;
 use crate::world::{NOBODY, World};
 
 /// This operator's caller id.

@@ -10,9 +10,10 @@ use peer_ring_core::failure::Failure;
 use peer_ring_core::id::{AppId, CallerId, Epoch, Seat};
 use peer_ring_core::peer::{Body, CAST_WIRE_MIN, Entry, Lane, Message};
 
+use crate::topology::{Hop, NodeIndex};
 use crate::world::event::{Event, NodeEvent};
 use crate::world::time::Time;
-use crate::world::{Happening, Hop, NOBODY, NodeIndex, World};
+use crate::world::{Happening, NOBODY, World};
 
 /// The first caller id of services. Those of clients are smaller.
 pub(super) const SERVICES: u64 = NOBODY / 2;

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use peer_ring_core::actor::Wall;
 
+use crate::topology::NodeIndex;
+use crate::world::World;
 use crate::world::node::Node;
 use crate::world::time::Time;
-use crate::world::{NodeIndex, World};
 
 /// The clock skew tolerated before a node distrusts its own clock.
 const CLOCKS_DIFFER_BY: Duration = Duration::from_millis(1_500);

@@ -12,8 +12,9 @@ use peer_ring_core::storage::{Change, Order};
 use peer_ring_core::view::PeerState;
 
 use crate::check::{Violation, fences, links, proposals, recovering, sealed};
+use crate::topology::{Hop, NodeIndex};
+use crate::world::World;
 use crate::world::time::Moment;
-use crate::world::{Hop, NodeIndex, World};
 
 impl World {
     /// Checks the ring that `node` proposes, if it has just begun to.

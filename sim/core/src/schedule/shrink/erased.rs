@@ -9,8 +9,8 @@ use peer_ring_core::app;
 use peer_ring_core::rare::Mark;
 
 use crate::faults::Scheduled;
-use crate::plan::{Patience, Plan, Planned};
 use crate::run::{self, Outcomes};
+use crate::subject::plan::{Patience, Plan, Planned};
 use crate::subject::{Asking, Subject};
 use crate::world::cluster::Cluster;
 use crate::world::time::Time;

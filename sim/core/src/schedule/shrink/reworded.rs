@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 
 use crate::faults::{Crash, Cut, Evict, Fault, Partition, Readdress, Replace, Upgrade};
 use crate::schedule::words::{self, Words};
+use crate::topology::{Hop, NodeIndex};
 use crate::world::random::Chance;
-use crate::world::{Hop, NodeIndex};
 
 /// The largest cluster in which each hop is tried separately.
 const NODES_MAX: u8 = 5;

@@ -9,11 +9,11 @@ use peer_ring_core::ring::Strategy;
 use peer_ring_proto::hello::Protocols;
 
 use crate::faults::{Crash, Fault, Join, Scheduled, Unsynced};
-use crate::plan::Planned;
 use crate::run::panics;
 use crate::schedule::shrink::erased::{Draft, ErasedSubject};
 use crate::schedule::shrink::reworded::{self, moved};
-use crate::world::NodeIndex;
+use crate::subject::plan::Planned;
+use crate::topology::NodeIndex;
 use crate::world::cluster::{self, Latency};
 use crate::world::random::Chance;
 use crate::world::source::Source;

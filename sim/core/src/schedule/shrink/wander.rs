@@ -6,7 +6,7 @@
 
 use crate::schedule::shrink::erased::Draft;
 use crate::schedule::shrink::reworded;
-use crate::world::NodeIndex;
+use crate::topology::NodeIndex;
 use crate::world::random::Stream;
 use crate::world::time::Time;
 

@@ -6,7 +6,7 @@ use crate::story::diagram::Options;
 use crate::story::diagram::wrap::shorten;
 use crate::story::names;
 use crate::story::{Message, Operation, Span, SpanKind, Story};
-use crate::world::NodeIndex;
+use crate::topology::NodeIndex;
 use crate::world::time::Time;
 
 /// Clusters up to this size show all nodes. Larger clusters show only the nodes involved.

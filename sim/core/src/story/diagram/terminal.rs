@@ -9,7 +9,7 @@ use std::time::Duration;
 use crate::story::diagram::scene::{CausalOrder, Scene, ShownMessage, asked_by};
 use crate::story::diagram::wrap::{amount, shorten, wrap};
 use crate::story::{Arrival, Fate, Reception, Span, SpanKind};
-use crate::world::NodeIndex;
+use crate::topology::NodeIndex;
 use crate::world::time::Time;
 
 /// How many columns a lane takes.

@@ -25,7 +25,7 @@ use std::time::Duration;
 use super::outage::OutageEdge;
 use super::room::SourceContext;
 use super::{DiscoveryEvent, SourceModel};
-use crate::world::event::NodeIndex;
+use crate::topology::NodeIndex;
 use crate::world::time::Time;
 use client::DnsClient;
 use zone::DnsZone;

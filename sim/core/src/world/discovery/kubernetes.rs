@@ -27,7 +27,7 @@ use std::collections::BTreeMap;
 use super::outage::OutageEdge;
 use super::room::SourceContext;
 use super::{DiscoveryEvent, SourceModel};
-use crate::world::event::NodeIndex;
+use crate::topology::NodeIndex;
 use client::KubernetesClient;
 use controller::Controller;
 use server::ApiServer;

@@ -12,7 +12,7 @@ use peer_ring_core::actor::Instant;
 use super::DiscoveryEvent;
 use super::room::SourceContext;
 use super::tries::RetryState;
-use crate::world::event::NodeIndex;
+use crate::topology::NodeIndex;
 use crate::world::random::Stream;
 use crate::world::time::Time;
 

@@ -11,7 +11,7 @@ use peer_ring_discovery_core::said::ReportedNodes;
 use super::outage::OutageEdge;
 use super::room::SourceContext;
 use super::{DiscoveryEvent, SourceModel};
-use crate::world::event::NodeIndex;
+use crate::topology::NodeIndex;
 use crate::world::random::Stream;
 
 /// All lists.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::world::event::NodeIndex;
+use crate::topology::NodeIndex;
 
 /// How many faults of each kind there are at the moment.
 #[derive(Debug, Default)]

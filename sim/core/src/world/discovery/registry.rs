@@ -18,7 +18,7 @@ use super::line::{Attempt, BackendLines, LineEnd};
 use super::outage::OutageEdge;
 use super::room::SourceContext;
 use super::{DiscoveryEvent, SourceModel};
-use crate::world::event::NodeIndex;
+use crate::topology::NodeIndex;
 
 /// Which registry it is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

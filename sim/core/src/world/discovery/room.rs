@@ -9,7 +9,7 @@ use peer_ring_core::membership::{Fact, Sighting};
 
 use super::DiscoveryEvent;
 use super::outage::Outage;
-use crate::world::event::{Hop, NodeIndex};
+use crate::topology::{Hop, NodeIndex};
 use crate::world::network::Network;
 use crate::world::node::Node;
 use crate::world::random::Stream;

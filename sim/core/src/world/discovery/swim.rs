@@ -16,7 +16,7 @@ use peer_ring_discovery_core::swim::{Agent, In, Key, Out, Settings};
 use super::outage::OutageEdge;
 use super::room::SourceContext;
 use super::{DiscoveryEvent, SourceModel};
-use crate::world::event::{Hop, NodeIndex};
+use crate::topology::{Hop, NodeIndex};
 use crate::world::random::Stream;
 
 /// Where agents listen.

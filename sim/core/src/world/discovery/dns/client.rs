@@ -7,9 +7,9 @@ use peer_ring_core::actor::{Actor, Instant, Outbox};
 use peer_ring_discovery_core::dns::{self, Directory, In, Out, QueryTiming};
 
 use super::{DnsEvent, ResolverAnswer};
+use crate::topology::NodeIndex;
 use crate::world::discovery::DiscoveryEvent;
 use crate::world::discovery::room::SourceContext;
-use crate::world::event::NodeIndex;
 use crate::world::random::Stream;
 
 /// How long a resolver may take to answer.

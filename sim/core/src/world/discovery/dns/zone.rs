@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::{DnsEvent, ResolverAnswer};
+use crate::topology::NodeIndex;
 use crate::world::discovery::DiscoveryEvent;
 use crate::world::discovery::room::SourceContext;
-use crate::world::event::NodeIndex;
 use crate::world::random::{Chance, Stream};
 use crate::world::time::Time;
 

@@ -7,10 +7,10 @@ use peer_ring_discovery_core::kubernetes::{In, Out, PodView};
 
 use super::KubernetesEvent;
 use super::wire::{ApiConnection, ApiRequest, ServerMessage};
+use crate::topology::NodeIndex;
 use crate::world::discovery::DiscoveryEvent;
 use crate::world::discovery::room::SourceContext;
 use crate::world::discovery::tries::RetryState;
-use crate::world::event::NodeIndex;
 
 /// How long a watch lasts: production's is a minute, and runs are shorter than that.
 pub(super) const WATCH: Duration = Duration::from_secs(2);

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use super::KubernetesEvent;
 use super::server::Slice;
+use crate::topology::NodeIndex;
 use crate::world::discovery::DiscoveryEvent;
 use crate::world::discovery::room::SourceContext;
-use crate::world::event::NodeIndex;
 use crate::world::random::Stream;
 
 /// The maximum number of pods per slice. It is small, so that there are several slices.

@@ -12,9 +12,9 @@ use super::KubernetesEvent;
 use super::client::WATCH;
 use super::controller::Endpoint;
 use super::wire::{ApiConnection, ApiRequest, ServerMessage};
+use crate::topology::NodeIndex;
 use crate::world::discovery::DiscoveryEvent;
 use crate::world::discovery::room::SourceContext;
-use crate::world::event::NodeIndex;
 use crate::world::random::Stream;
 use crate::world::time::Time;
 

@@ -5,9 +5,9 @@ use std::time::Duration;
 use peer_ring_discovery_core::kubernetes::In;
 
 use super::KubernetesEvent;
+use crate::topology::NodeIndex;
 use crate::world::discovery::DiscoveryEvent;
 use crate::world::discovery::room::SourceContext;
-use crate::world::event::NodeIndex;
 use crate::world::random::Stream;
 use crate::world::time::Time;
 

@@ -8,10 +8,10 @@ use peer_ring_core::actor::{Instant, Outbox};
 use peer_ring_discovery_core::registry::{Change, In, Out, Registry, RegistryRequest as Core};
 
 use super::{ClientRequest, Dialect, RegistryEvent};
+use crate::topology::NodeIndex;
 use crate::world::discovery::DiscoveryEvent;
 use crate::world::discovery::line::{Alarm, Attempt, Attempts, BackendLines};
 use crate::world::discovery::room::SourceContext;
-use crate::world::event::NodeIndex;
 
 /// How long an answer may take; production allows three seconds.
 const PATIENCE: Duration = Duration::from_secs(2);

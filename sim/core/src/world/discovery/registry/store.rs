@@ -11,10 +11,10 @@ use peer_ring_discovery_core::announcement;
 use peer_ring_discovery_core::registry::{Change, Entry, In, RegistryRequest as Core};
 
 use super::{ClientRequest, Dialect, RegistryEvent};
+use crate::topology::NodeIndex;
 use crate::world::discovery::DiscoveryEvent;
 use crate::world::discovery::line::{Attempt, BackendLines, LatencyClass, hangs};
 use crate::world::discovery::room::SourceContext;
-use crate::world::event::NodeIndex;
 use crate::world::time::Time;
 
 /// The interval between checks for expired leases.
