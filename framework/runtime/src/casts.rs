@@ -5,7 +5,7 @@
 
 use std::any::{Any, TypeId};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
 use peer_ring_core::actor::Now;
@@ -34,16 +34,6 @@ pub struct Casts {
 /// The [services](Handle::service) of a node, by their types.
 pub(crate) type Services = Mutex<BTreeMap<TypeId, Arc<dyn Any + Send + Sync>>>;
 
-/// The listeners of a node.
-#[derive(Default)]
-pub(crate) struct Listeners {
-    casts: RwLock<BTreeMap<AppId, Box<OnCast>>>,
-    announced: RwLock<Vec<(AppId, Box<OnAnnounced>)>>,
-}
-
-type OnCast = dyn Fn(Seat, Bytes) + Send + Sync;
-type OnAnnounced = dyn Fn(&[Entry]) + Send + Sync;
-
 impl<A: App> Handle<A> {
     /// Starts the service `name` on this node; `None` if it has one of that name.
     ///
@@ -68,8 +58,7 @@ impl<A: App> Handle<A> {
     /// Shows `listener` the app's [announced](App::ANNOUNCED) records. It runs on the thread of a shard, and
     /// must not block.
     pub fn on_announced(&self, listener: impl Fn(&[Entry]) + Send + Sync + 'static) {
-        let all = self.shared.links.listeners().announced.write();
-        all.unwrap_or_else(PoisonError::into_inner).push((AppId::of(A::NAME), Box::new(listener)));
+        self.shared.links.listeners().on_announced(AppId::of(A::NAME), listener);
     }
 
     /// The node's clocks, as its actors get them.
@@ -119,31 +108,5 @@ impl Casts {
             Ok(()) = self.view.changed() => {}
             else => std::future::pending().await,
         }
-    }
-}
-
-impl Listeners {
-    /// Gives `listener` the casts of the service `name`. Returns `false` if another one has them.
-    pub fn serve(
-        &self,
-        name: &str,
-        listener: impl Fn(Seat, Bytes) + Send + Sync + 'static,
-    ) -> bool {
-        let mut all = self.casts.write().unwrap_or_else(PoisonError::into_inner);
-        let is_new = !all.contains_key(&AppId::of(name));
-        all.entry(AppId::of(name)).or_insert_with(|| Box::new(listener));
-        is_new
-    }
-
-    pub fn take_cast(&self, service: AppId, from: Seat, payload: Bytes) {
-        let all = self.casts.read().unwrap_or_else(PoisonError::into_inner);
-        if let Some(listener) = all.get(&service) {
-            listener(from, payload);
-        }
-    }
-
-    pub fn announce(&self, app: AppId, records: &[Entry]) {
-        let all = self.announced.read().unwrap_or_else(PoisonError::into_inner);
-        all.iter().filter(|(of, _)| *of == app).for_each(|(_, listener)| listener(records));
     }
 }

@@ -1,5 +1,7 @@
 //! The configuration of a node.
 
+pub(crate) mod tuning;
+
 use std::net::{Ipv4Addr, SocketAddr};
 use std::num::NonZeroU32;
 use std::path::PathBuf;
@@ -19,7 +21,7 @@ use rand::RngExt;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use thiserror::Error;
 
-use crate::flight::{BYTES_MIN, FlightSettings};
+use crate::flight::settings::{BYTES_MIN, FlightSettings};
 use crate::host::read_cache::ReadCacheSettings;
 use crate::security::PeerTls;
 

@@ -7,8 +7,9 @@
 //! reach two conflicting decisions. The directory also holds the records, and a marker file
 //! that shows which partitions had any.
 
-pub mod loss;
+mod loss;
 mod persister;
+pub mod previous_run;
 mod records;
 
 use std::fs::{self, File, OpenOptions, TryLockError};

@@ -28,8 +28,9 @@ use tokio::sync::watch;
 use crate::casts::Services;
 use crate::client::{Client, decode_reply};
 use crate::clock::NodeClock;
+use crate::config::tuning::Tuning;
 use crate::data::Slot;
-use crate::data::loss::PreviousRun;
+use crate::data::previous_run::PreviousRun;
 use crate::defined::Defined;
 use crate::host::actor_host::{Calls, Inspect};
 use crate::host::app_panics::AppPanics;
@@ -41,7 +42,6 @@ use crate::node::stop::{ShutdownPhase, Stopper};
 use crate::operating::metrics::NodeMetrics;
 use crate::operating::overview::Overviews;
 use crate::operating::stats::{LinkStats, NodeStats, ShardStats};
-use crate::operating::tuning::Tuning;
 use crate::trace::{Collector, SlowLog, Wanted};
 
 /// The minimum transfer rate assumed for a command, in bytes per second.

@@ -5,6 +5,7 @@ pub mod actor_host;
 pub mod app_panics;
 pub mod control_port;
 pub(crate) mod late;
+pub(crate) mod listeners;
 pub mod read_cache;
 pub mod replies;
 pub(crate) mod routing;

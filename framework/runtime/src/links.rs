@@ -17,10 +17,10 @@ mod ask;
 mod carrier;
 mod dial;
 mod joining;
-mod outbound;
+pub(crate) mod outbound;
 mod read;
 mod refusals;
-mod table;
+pub(crate) mod table;
 mod transport;
 mod who;
 
@@ -35,13 +35,13 @@ use peer_ring_core::reconfiguration::policy::Stuck;
 use peer_ring_core::ring::{Member, Ring};
 use peer_ring_core::view::View;
 use peer_ring_proto::hello::{Hello, HelloRefusal, PeerIdentity};
-use peer_ring_proto::{WireLimits, WireVersion, hello};
+use peer_ring_proto::{WireLimits, hello};
 use tokio::sync::{Semaphore, watch};
 
-use crate::casts::Listeners;
 use crate::config::{Config, LinkSettings};
 use crate::host::actor_host::Adjust;
-use crate::host::control_port::{ControlHost, ControlPort};
+use crate::host::control_port::{ControlHost, ControlPort, LinkControl};
+use crate::host::listeners::Listeners;
 use crate::host::routing::Routing;
 use crate::host::shard_port::{ShardHost, ShardPort};
 use crate::node::stop::Stopper;
@@ -55,7 +55,7 @@ use joining::Contacts;
 pub use outbound::{Frames, Outbound};
 use read::LinkEnd;
 use refusals::Refusals;
-use table::{LinkNews, LinkTable, MadeBy};
+use table::{CastQueues, LinkNews, LinkTable, MadeBy};
 pub use transport::{ErasedTransport, Transport};
 
 /// The links of one node.
@@ -67,11 +67,11 @@ struct LinksState {
     tls: Option<PeerTls>,
     is_sidecar: bool,
     limits: WireLimits,
-    routing: Routing,
+    routing: Arc<Routing>,
     identity: Mutex<PeerIdentity>,
     /// The last that the shards were sent.
     view: Mutex<View>,
-    table: Mutex<LinkTable>,
+    table: Arc<Mutex<LinkTable>>,
     refusals: Mutex<Refusals>,
     contacts: Mutex<Contacts>,
     shards: Vec<Addr<ShardHost>>,
@@ -81,7 +81,7 @@ struct LinksState {
     carrier: Box<dyn Carrier>,
     /// Limits the number of concurrent identity queries.
     turns_to_ask: Semaphore,
-    listeners: Listeners,
+    listeners: Arc<Listeners>,
     /// Signals that a link has come or gone.
     changes: watch::Sender<()>,
 }
@@ -116,10 +116,10 @@ impl Links {
             tls: config.tls.clone(),
             is_sidecar: config.is_sidecar,
             limits: config.limits,
-            routing: Routing::new(config.ring.partitions),
+            routing: Arc::new(Routing::new(config.ring.partitions)),
             identity: Mutex::new(identity),
             view: Mutex::default(),
-            table: Mutex::default(),
+            table: Arc::default(),
             refusals: Mutex::default(),
             contacts: Mutex::default(),
             shards,
@@ -128,18 +128,18 @@ impl Links {
             frames_damaged: AtomicU64::new(0),
             carrier,
             turns_to_ask: Semaphore::new(who::ASKED_AT_ONCE_MAX),
-            listeners: Listeners::default(),
+            listeners: Arc::default(),
             changes: watch::channel(()).0,
         }))
     }
 
     /// How requests find their shard.
     #[inline]
-    pub(crate) fn routing(&self) -> &Routing {
+    pub(crate) fn routing(&self) -> &Arc<Routing> {
         &self.0.routing
     }
 
-    pub(crate) fn listeners(&self) -> &Listeners {
+    pub(crate) fn listeners(&self) -> &Arc<Listeners> {
         &self.0.listeners
     }
 
@@ -153,8 +153,11 @@ impl Links {
     }
 
     pub(crate) fn cast(&self, to: Seat, message: Message) -> bool {
-        let outbound = lock(&self.0.table).for_casts(to).cloned();
-        outbound.is_some_and(|outbound| outbound.send(message))
+        table::cast(&self.0.table, to, message)
+    }
+
+    pub(crate) fn cast_queues(&self) -> CastQueues {
+        CastQueues(Arc::clone(&self.0.table))
     }
 
     /// Statistics for each established link.
@@ -175,23 +178,6 @@ impl Links {
 
     fn identity_for(&self, peer: &NodeName) -> PeerIdentity {
         self.identity().shown_to(peer.seat(), &lock(&self.0.view))
-    }
-
-    pub(crate) fn set_view(&self, view: View) {
-        *lock(&self.0.view) = view;
-    }
-
-    pub(crate) fn set_ring(&self, ring: &Ring) {
-        let mut identity = lock(&self.0.identity);
-        identity.ring_epoch = ring.epoch();
-        identity.ring_fingerprint = ring.fingerprint();
-        identity.cluster_id = ring.cluster();
-        identity.protocols = identity.protocols.under(ring);
-        let is_named = ring.member(identity.name.seat()).is_some_and(|own| own.id == identity.node);
-        let others = if is_named { ring.members().len() - 1 } else { 0 };
-        lock(&self.0.refusals).set_fellows(others);
-        drop(identity);
-        self.close_foreign();
     }
 
     /// Closes links to other clusters. Any cluster could accept this node while it belonged to
@@ -282,19 +268,6 @@ impl Links {
         self.0.is_sidecar || lock(&self.0.identity).name < *peer
     }
 
-    /// Maintains links to `peer` at `address`: dials if this node is the dialling side, and asks
-    /// the peer otherwise.
-    pub(crate) fn connect(&self, peer: &NodeName, address: &str) {
-        lock(&self.0.contacts).add(peer.seat(), address);
-        if self.is_ours_to_dial(peer) {
-            self.dial(peer, address, Lane::Foreground);
-            self.dial(peer, address, Lane::Background);
-        } else {
-            self.ask(peer, address, Lane::Foreground);
-            self.ask(peer, address, Lane::Background);
-        }
-    }
-
     fn ask(&self, peer: &NodeName, address: &str, lane: Lane) {
         let stop = lock(&self.0.table).begin_dialling(peer.seat(), lane).stop;
         let (links, peer, address) = (self.clone(), peer.clone(), address.to_owned());
@@ -311,17 +284,49 @@ impl Links {
             dial::until(&links, stop, dialling).await;
         });
     }
+}
 
-    /// Stops maintaining links to this peer.
-    pub(crate) fn disconnect(&self, seat: Seat) {
+impl LinkControl for Links {
+    fn connect(&self, peer: &NodeName, address: &str) {
+        lock(&self.0.contacts).add(peer.seat(), address);
+        if self.is_ours_to_dial(peer) {
+            self.dial(peer, address, Lane::Foreground);
+            self.dial(peer, address, Lane::Background);
+        } else {
+            self.ask(peer, address, Lane::Foreground);
+            self.ask(peer, address, Lane::Background);
+        }
+    }
+
+    fn disconnect(&self, seat: Seat) {
         lock(&self.0.contacts).remove(seat);
         lock(&self.0.table).end_dialling(seat);
     }
-}
 
-/// The wire version for a negotiated protocol number.
-fn spoken(protocol: u32) -> WireVersion {
-    WireVersion::under(protocol).expect("one of those that this node says it speaks")
+    fn set_view(&self, view: View) {
+        *lock(&self.0.view) = view;
+    }
+
+    fn set_ring(&self, ring: &Ring) {
+        let mut identity = lock(&self.0.identity);
+        identity.ring_epoch = ring.epoch();
+        identity.ring_fingerprint = ring.fingerprint();
+        identity.cluster_id = ring.cluster();
+        identity.protocols = identity.protocols.under(ring);
+        let is_named = ring.member(identity.name.seat()).is_some_and(|own| own.id == identity.node);
+        let others = if is_named { ring.members().len() - 1 } else { 0 };
+        lock(&self.0.refusals).set_fellows(others);
+        drop(identity);
+        self.close_foreign();
+    }
+
+    fn set_routing(&self, ring: &Ring) {
+        self.0.routing.follow(ring);
+    }
+
+    fn end_discovery(&self) {
+        self.complete_contacts();
+    }
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {

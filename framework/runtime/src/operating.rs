@@ -1,6 +1,7 @@
 //! Operating a node: status reports and operator orders.
 
 pub mod admin;
+mod copies;
 mod disk;
 mod memory;
 pub mod metrics;

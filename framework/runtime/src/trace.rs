@@ -7,13 +7,18 @@
 //!
 //! A command is traced if it runs within [`Handle::traced`] or [`Handle::as_part_of`], or if it is
 //! [sampled](crate::Config::trace_every). A trace has no keys and no values.
+//!
+//! [`Handle::traced`]: crate::Handle::traced
+//! [`Handle::as_part_of`]: crate::Handle::as_part_of
 
 mod build;
 mod collect;
 mod event;
+mod handle;
 #[cfg(feature = "otlp")]
 pub mod otlp;
 mod report;
+mod serve;
 mod slow;
 mod tap;
 
@@ -21,17 +26,12 @@ use std::cell::RefCell;
 use std::time::Duration;
 
 use futures::channel::oneshot;
-use futures::future::join_all;
-use peer_ring_core::app::App;
-use tokio::sync::broadcast;
 
 pub(crate) use collect::Collector;
 pub use report::{Note, Slowest, Span, SpanKind, Trace};
 pub use slow::SlowRequest;
 pub(crate) use slow::{SlowLog, Subject};
 pub(crate) use tap::Tap;
-
-use crate::handle::Handle;
 
 /// How long a trace waits for late answers after its command has ended.
 pub const LINGER: Duration = Duration::from_secs(1);
@@ -88,48 +88,6 @@ impl Wanted {
             }
         });
         wanted.ok().map(Box::new)
-    }
-}
-
-impl<A: App> Handle<A> {
-    /// Runs `work`, and returns its result with a trace of each command that it asks of a handle.
-    ///
-    /// It waits up to [`LINGER`] for late answers. A command has no trace if the node has no ring, or if
-    /// its shard already follows 128 others.
-    pub async fn traced<T>(&self, work: impl Future<Output = T>) -> (T, Vec<Trace>) {
-        let awaited = |scope: &Scope| match scope {
-            Scope::Awaited(all) => all.take(),
-            Scope::PartOf(_) => Vec::new(),
-        };
-        let work = async { (work.await, SCOPE.with(awaited)) };
-        let (result, traces) = SCOPE.scope(Scope::Awaited(RefCell::default()), work).await;
-        (result, join_all(traces).await.into_iter().flatten().collect())
-    }
-
-    /// Runs `work`, and traces its commands as children of `parent` if anybody [listens](Handle::traces).
-    pub async fn as_part_of<T>(&self, parent: Parent, work: impl Future<Output = T>) -> T {
-        match self.shared.collector.has_listeners() {
-            true => SCOPE.scope(Scope::PartOf(parent), work).await,
-            false => work.await,
-        }
-    }
-
-    /// The traces that begin at this node from now on. A receiver that lags loses the oldest.
-    #[must_use]
-    pub fn traces(&self) -> broadcast::Receiver<Trace> {
-        self.shared.collector.listen()
-    }
-
-    /// The last traces that began at this node, the newest first.
-    #[must_use]
-    pub fn recent_traces(&self) -> Vec<Trace> {
-        self.shared.collector.recent()
-    }
-
-    /// The last [slow](crate::Config::slow_after) requests of this node's callers, the newest first.
-    #[must_use]
-    pub fn slow_requests(&self) -> Vec<SlowRequest> {
-        self.shared.slow.recent()
     }
 }
 

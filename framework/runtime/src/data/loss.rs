@@ -5,17 +5,13 @@
 //! had any: one byte for each, 1 or 0, or 2 if it is no owner and cannot tell. An empty file, as earlier releases write
 //! it, stands for all.
 
-use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::future::pending;
 use std::time::Duration;
 
-use peer_ring_core::id::PartitionId;
-use peer_ring_core::key::Partitions;
 use peer_ring_core::wiring::Shard;
 use tokio::sync::oneshot;
 
-use crate::data::Marker;
 use crate::handle::HandleState;
 use crate::host::actor_host::Look;
 
@@ -24,24 +20,6 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// The interval while the node holds no records, so that a loss right after the first write is
 /// detected too.
 const LOOK_FOR_FIRST_EVERY: Duration = Duration::from_millis(100);
-
-/// Whether the node held records when it ran last.
-#[derive(Debug, Default)]
-pub(crate) struct PreviousRun {
-    /// The marker file. `None` without a data directory.
-    pub marker: Option<Marker>,
-    /// Whether the node is known to have held records.
-    pub had_records: bool,
-}
-
-impl PreviousRun {
-    /// The partitions of the last run, and those of them that may have had records, if that is known.
-    pub fn held(&self) -> Option<(Partitions, BTreeSet<PartitionId>)> {
-        let flags = self.marker.as_ref()?.details().filter(|it| it.contains(&1))?;
-        let partitions = Partitions::any(u32::try_from(flags.len()).ok()?)?;
-        Some((partitions, partitions.iter().filter(|it| flags[usize::from(it.0)] != 0).collect()))
-    }
-}
 
 impl HandleState {
     /// When the node first becomes ready, logs what was lost while it was down. Then keeps the

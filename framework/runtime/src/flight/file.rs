@@ -8,8 +8,8 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use peer_ring_proto::flight::{End, RecordingHeader, record};
 
-use crate::flight::FlightSettings;
 use crate::flight::parts::{tail_file, tail_of};
+use crate::flight::settings::FlightSettings;
 
 /// The file extension of recordings.
 const EXTENSION: &str = "flight";

@@ -179,7 +179,7 @@ mod tests {
     use tempfile::TempDir;
 
     use super::*;
-    use crate::flight::FlightSettings;
+    use crate::flight::settings::FlightSettings;
 
     fn start(bytes_max: u64) -> (TempDir, Tape) {
         let directory = tempfile::tempdir().unwrap();

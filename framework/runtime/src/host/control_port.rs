@@ -7,7 +7,7 @@ use actix::Addr;
 use ahash::AHashMap;
 use futures::channel::oneshot;
 use peer_ring_core::actor::{Now, Outbox};
-use peer_ring_core::id::{CallerId, Epoch, NodeId, Seat};
+use peer_ring_core::id::{CallerId, Epoch, NodeId, NodeName, Seat};
 use peer_ring_core::reconfiguration::policy::OrderRefused;
 use peer_ring_core::ring::Ring;
 use peer_ring_core::ring::report::Crowding;
@@ -19,7 +19,7 @@ use crate::clock::SharedBounds;
 use crate::data::Slot;
 use crate::host::actor_host::{ActorHost, Inputs, NodePort};
 use crate::host::shard_port::ShardHost;
-use crate::links::{Links, Outbound};
+use crate::links::outbound::Outbound;
 use crate::node::stop::Stopper;
 
 /// A running control actor.
@@ -49,9 +49,32 @@ pub(crate) struct PublishedState {
     pub clocks: SharedBounds,
 }
 
+/// What the control actor orders of the node's links. It is a trait because the links know the hosts, to
+/// which they deliver. No request passes through it.
+pub(crate) trait LinkControl: Send + Sync {
+    /// Maintains links to `peer` at `address`: dials if this node is the dialling side, and asks
+    /// the peer otherwise.
+    fn connect(&self, peer: &NodeName, address: &str);
+
+    /// Stops maintaining links to this peer.
+    fn disconnect(&self, seat: Seat);
+
+    /// Notes the last view that the shards were sent.
+    fn set_view(&self, view: View);
+
+    /// Names `ring` in handshakes from now on, and closes the links that it rules out.
+    fn set_ring(&self, ring: &Ring);
+
+    /// Lets requests find their shard by `ring` from now on.
+    fn set_routing(&self, ring: &Ring);
+
+    /// Called once this node has received discovery's complete initial list.
+    fn end_discovery(&self);
+}
+
 /// Links and listeners of a control actor.
 pub struct ControlPort {
-    links: Links,
+    links: Box<dyn LinkControl>,
     shards: Vec<Addr<ShardHost>>,
     /// The newest link to each peer, with its number.
     links_up: AHashMap<Seat, (u64, Outbound)>,
@@ -66,7 +89,7 @@ pub struct ControlPort {
 
 impl ControlPort {
     pub(crate) fn new(
-        links: Links,
+        links: impl LinkControl + 'static,
         shards: Vec<Addr<ShardHost>>,
         shown: PublishedState,
         keeps: Option<Arc<Slot>>,
@@ -74,7 +97,7 @@ impl ControlPort {
     ) -> Self {
         let (links_up, operators) = (AHashMap::new(), AHashMap::new());
         Self {
-            links,
+            links: Box::new(links),
             shards,
             links_up,
             shown,
@@ -126,7 +149,7 @@ impl ControlPort {
             for shard in &self.shards {
                 shard.do_send(Inputs(vec![ShardIn::View(view.clone())]));
             }
-            view.ring.iter().for_each(|ring| self.links.routing().follow(ring));
+            view.ring.iter().for_each(|ring| self.links.set_routing(ring));
             self.links.set_view(view.clone());
             *shown = Arc::new(view);
         });

@@ -19,15 +19,17 @@ use peer_ring_core::storage::{Load, Order};
 use peer_ring_core::wiring::{ControlIn, Shard, ShardIn, ShardOut, actor_of};
 use peer_ring_storage::WriteQueue;
 
+use crate::config::tuning::Tuning;
 use crate::host::actor_host::{ActorHost, Inputs, NodePort};
 use crate::host::app_panics::AppPanics;
 use crate::host::control_port::ControlHost;
+use crate::host::listeners::Listeners;
 use crate::host::read_cache::{ReadCache, ReadCacheSettings};
 use crate::host::replies::{self, Replies};
+use crate::host::routing::Routing;
 use crate::host::shard_progress::ShardProgress;
-use crate::links::{Links, Outbound};
+use crate::links::outbound::Outbound;
 use crate::operating::stats::ShardStats;
-use crate::operating::tuning::Tuning;
 use crate::trace::{SlowLog, Subject, Tap, Wanted};
 
 /// A running shard.
@@ -123,7 +125,8 @@ pub struct ShardPort {
 pub(crate) struct Home {
     pub seat: Seat,
     pub shards: Vec<Addr<ShardHost>>,
-    pub links: Links,
+    pub routing: Arc<Routing>,
+    pub listeners: Arc<Listeners>,
     pub tap: Tap,
     pub slow: Arc<SlowLog>,
 }
@@ -207,9 +210,9 @@ impl ShardPort {
     }
 
     fn send(&mut self, to: Seat, message: Message, echo: &mut Outbox<ShardIn>) {
-        if let Some(Home { shards, links, .. }) = self.home.as_ref().filter(|it| it.seat == to) {
+        if let Some(Home { shards, routing, .. }) = self.home.as_ref().filter(|it| it.seat == to) {
             let count = u8::try_from(shards.len()).expect("at most 254 shards");
-            if let ActorId::Shard(index) = actor_of(&message, links.routing().partitions(), count) {
+            if let ActorId::Shard(index) = actor_of(&message, routing.partitions(), count) {
                 return self.local.push((index, ShardIn::Peer { from: to, message }));
             }
         }
@@ -248,8 +251,7 @@ impl ShardPort {
             return None;
         };
         if let (Some(cache), Some(home)) = (&mut self.cache, &self.home)
-            && let Some(cached) =
-                cache.begin(now.tick, (caller, &ask), home.links.routing().partitions())
+            && let Some(cached) = cache.begin(now.tick, (caller, &ask), home.routing.partitions())
         {
             self.wanted = None;
             self.stats.cached_reads += 1;
@@ -365,7 +367,7 @@ impl NodePort<Shard> for ShardPort {
             ShardOut::RolledBack(partition) => self.log_rollback(now.tick, partition),
             ShardOut::Lost(partition, loss) => log_loss(partition, loss),
             ShardOut::Announce { app, records } => {
-                self.home.iter().for_each(|home| home.links.listeners().announce(app, &records));
+                self.home.iter().for_each(|home| home.listeners.announce(app, &records));
             }
             ShardOut::Persist(order) => self.keep(order),
             ShardOut::Load(load) => self.loads.push(load),

@@ -20,10 +20,11 @@ use tonic::transport::server::Connected;
 use tonic::{Request, Response, Status, Streaming};
 
 use crate::links::carrier::{CONNECTION_WINDOW_BYTES, HTTP2_FRAME_BYTES_MAX, STREAM_WINDOW_BYTES};
+use crate::links::outbound::spoken;
 use crate::links::read::{LinkEnd, pump};
 use crate::links::table::MadeBy;
 use crate::links::transport::ErasedTransport;
-use crate::links::{Inbound, Links, Outbound, spoken};
+use crate::links::{Inbound, Links, Outbound};
 use crate::node::stop::ShutdownPhase;
 use crate::security;
 

@@ -75,7 +75,7 @@ impl Links {
     }
 
     /// Called once this node has received discovery's complete initial list.
-    pub(crate) fn end_discovery(&self) {
+    pub(super) fn complete_contacts(&self) {
         lock(&self.0.contacts).is_incomplete = false;
     }
 

@@ -5,7 +5,7 @@
 //! error response instead.
 
 use std::pin::Pin;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
 
 use futures::Stream;
@@ -13,8 +13,6 @@ use peer_ring_core::failure::Failure;
 use peer_ring_core::peer::{Body, Message, Refusal, Response};
 use peer_ring_core::ring::LOG_WIRE_MIN;
 use peer_ring_proto::{Frame, PackError, Packer, QueueLimits, RawFrame, WireLimits, WireVersion};
-
-use crate::links::lock;
 
 /// Takes messages for one link, from any thread.
 #[derive(Clone)]
@@ -61,7 +59,7 @@ impl Outbound {
 
     /// Switches to the negotiated version. Only the handshake has been queued at this point.
     pub fn speak(&self, protocol: u32) {
-        let (mut queue, version) = (lock(&self.0), super::spoken(protocol));
+        let (mut queue, version) = (lock(&self.0), spoken(protocol));
         queue.packer.speak(version);
         (queue.version, queue.protocol) = (version, protocol);
     }
@@ -197,6 +195,15 @@ impl Drop for Frames {
     fn drop(&mut self) {
         lock(&self.0).is_closed = true;
     }
+}
+
+/// The wire version for a negotiated protocol number.
+pub(super) fn spoken(protocol: u32) -> WireVersion {
+    WireVersion::under(protocol).expect("one of those that this node says it speaks")
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

@@ -1,14 +1,14 @@
 //! The table of links that are established, being dialled or being requested.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use peer_ring_core::id::{ClusterId, NodeId, NodeName, Seat};
-use peer_ring_core::peer::{CAST_WIRE_MIN, Lane};
+use peer_ring_core::peer::{CAST_WIRE_MIN, Lane, Message};
 use peer_ring_proto::hello::PeerIdentity;
 use tokio::sync::{Notify, watch};
 
-use crate::links::Outbound;
+use crate::links::outbound::Outbound;
 use crate::operating::stats::LinkStats;
 
 #[derive(Default)]
@@ -195,4 +195,19 @@ impl LinkTable {
         };
         self.links.iter().map(line).collect()
     }
+}
+
+/// The queues of the links that carry casts: all that a shard's tap knows of the links.
+pub(crate) struct CastQueues(pub(super) Arc<Mutex<LinkTable>>);
+
+impl CastQueues {
+    /// Queues a cast. Returns `false` if `to` has no link for casts, or its link is full.
+    pub fn send(&self, to: Seat, message: Message) -> bool {
+        cast(&self.0, to, message)
+    }
+}
+
+pub(super) fn cast(table: &Mutex<LinkTable>, to: Seat, message: Message) -> bool {
+    let outbound = table.lock().unwrap_or_else(PoisonError::into_inner).for_casts(to).cloned();
+    outbound.is_some_and(|outbound| outbound.send(message))
 }

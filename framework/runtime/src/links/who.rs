@@ -14,8 +14,9 @@ use peer_ring_proto::hello::{
 use peer_ring_proto::{Frame, RawFrame};
 use tokio::time::timeout;
 
+use crate::links::Links;
 use crate::links::dial::{DialError, greet};
-use crate::links::{Links, spoken};
+use crate::links::outbound::spoken;
 
 /// The maximum number of concurrent queries. Further queries wait.
 pub(super) const ASKED_AT_ONCE_MAX: usize = 32;

@@ -16,6 +16,7 @@ use peer_ring_discovery::{Source, Static};
 use thiserror::Error;
 use tokio::sync::{oneshot, watch};
 
+use crate::config::tuning::Tuning;
 use crate::config::{Config, ConfigError};
 use crate::data::{DataError, WhenFull};
 use crate::handle::{Handle, HandleState};
@@ -25,7 +26,6 @@ use crate::node::stop::NodeFailure;
 use crate::node::{AnyApp, Node, system};
 use crate::operating::metrics::NodeMetrics;
 use crate::operating::stopping::Departure;
-use crate::operating::tuning::Tuning;
 use crate::service::OnEvent;
 
 /// Why a node does not start.

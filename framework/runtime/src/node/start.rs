@@ -18,7 +18,7 @@ use tokio::sync::watch;
 
 use crate::clock::{NodeClock, SharedBounds, wall};
 use crate::config::{Config, ConfigError};
-use crate::data::loss::PreviousRun;
+use crate::data::previous_run::PreviousRun;
 use crate::data::{DataDirectory, DataError, Marker, OpenedDatabase, Persister, Slot, WhenFull};
 use crate::flight::Flight;
 use crate::host::actor_host::{ActorHost, Inputs};
@@ -220,9 +220,14 @@ impl NodeParts {
             let with = witnesses.into_iter().zip(places);
             for ((index, shard), (witness, place)) in (0..).zip(actors).zip(with) {
                 let (progress, control) = (Arc::clone(&progress), Arc::clone(&known));
-                let (tap, slow) =
-                    (Tap::new(seat, Arc::clone(&traces), routes.clone()), Arc::clone(&slow_log));
-                let home = Home { seat, shards: homes.clone(), links: routes.clone(), tap, slow };
+                let home = Home {
+                    seat,
+                    shards: homes.clone(),
+                    routing: Arc::clone(routes.routing()),
+                    listeners: Arc::clone(routes.listeners()),
+                    tap: Tap::new(seat, Arc::clone(&traces), routes.cast_queues()),
+                    slow: Arc::clone(&slow_log),
+                };
                 let port =
                     ShardPort::new(index, progress, control, desk.clone()).at(home).caching(cache);
                 let clock = shard_clock.clone();

@@ -15,7 +15,7 @@ use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
-use crate::operating::serving::Copies;
+use crate::operating::copies::Copies;
 use crate::operating::stats::{LATENCY_BOUNDS_US, LinkStats, NodeStats};
 
 /// The registry of one node: its own metrics and those of its apps.

@@ -1,38 +1,16 @@
-//! The settings that change while a node runs.
+//! Applies the settings that change while a node runs.
 
-use std::num::NonZeroU32;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
 use peer_ring_core::app::App;
-use peer_ring_core::coordinator;
 use peer_ring_core::options::Options;
 use peer_ring_core::wiring::{ControlIn, ShardIn};
 
+use crate::config::tuning::Tuning;
 use crate::config::{Config, ConfigError};
 use crate::handle::{Handle, HandleState};
 use crate::host::actor_host::{Adjust, Inputs};
 use crate::host::shard_port::ShardPort;
-
-/// The fields of a [`Config`] that [`Handle::reconfigure`] applies.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Tuning {
-    pub timeout: Duration,
-    pub coordinator: coordinator::Settings,
-    pub transfer_rate: u64,
-    pub memory_bytes_max: Option<u64>,
-    pub slow_after: Option<Duration>,
-    pub trace_every: Option<NonZeroU32>,
-}
-
-impl Tuning {
-    pub fn of(config: &Config) -> Self {
-        let Config { timeout, memory_bytes_max, slow_after, trace_every, .. } = *config;
-        let (coordinator, transfer_rate) =
-            (config.coordinator.clone(), config.transfers.bytes_per_second);
-        Self { timeout, coordinator, transfer_rate, memory_bytes_max, slow_after, trace_every }
-    }
-}
 
 impl<A: App> Handle<A> {
     /// Applies the fields of `config` that can change while the node runs, and ignores the others:

@@ -5,23 +5,18 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use actix::Addr;
 use peer_ring_core::app::Apps;
 use peer_ring_core::coordinator::Ask;
 use peer_ring_core::id::{AppId, NodeName, PartitionId, Seat};
 use peer_ring_core::ring::Ring;
 use peer_ring_core::view::View;
-use peer_ring_core::wiring::shard_of;
 use rand::RngExt;
 use tokio::sync::{broadcast, mpsc, watch};
 use tokio::time::{Instant, timeout_at};
 
-use super::event::{Cast, Event, SERVICE, TraceKey, What, now_us};
+use super::event::{Event, TraceKey, What, now_us};
 use super::tap::FOLLOWED_FOR;
 use super::{LINGER, Subject, Trace, Wanted, build};
-use crate::host::actor_host::Adjust;
-use crate::host::shard_port::{ShardHost, ShardPort};
-use crate::links::Links;
 
 /// How many finished traces are kept.
 const RECENT_MAX: usize = 16;
@@ -55,24 +50,6 @@ impl Collector {
             recent: Mutex::default(),
             finished: broadcast::Sender::new(UNHEARD_MAX),
         }
-    }
-
-    /// Takes the casts of peers from now on.
-    pub fn serve(self: Arc<Self>, links: &Links, shards: Vec<Addr<ShardHost>>) {
-        let count = u8::try_from(shards.len()).expect("at most 254 shards");
-        links.listeners().serve(SERVICE, move |_, payload| match postcard::from_bytes(&payload) {
-            Ok(Cast::Events { number, events }) => self.take(number, events),
-            Ok(Cast::Watch { trace, hop, partition }) => {
-                let watch = move |port: &mut ShardPort| {
-                    port.tap()?.watch(trace, hop);
-                    None
-                };
-                let shard = &shards[usize::from(shard_of(PartitionId(partition), count))];
-                // A full mailbox costs the trace this node's part.
-                let _ = shard.try_send(Adjust(Box::new(watch)));
-            }
-            Err(_) => {}
-        });
     }
 
     /// A command in two words, such as `kv read`, and its partition.

@@ -12,7 +12,7 @@ use peer_ring_core::wiring::{Shard, ShardIn, ShardOut};
 
 use super::event::{Cast, Event, Hop, LOST, Outcome, TraceKey, What, name_of, now_us, outcome_of};
 use super::{Collector, LINGER, Wanted};
-use crate::links::Links;
+use crate::links::table::CastQueues;
 
 /// The most that a shard follows for its peers. Sampling stops at half of that, and a trace that somebody
 /// waits for is begun up to twice that.
@@ -26,7 +26,7 @@ pub(super) const FOLLOWED_FOR: Duration = Duration::from_secs(60);
 pub(crate) struct Tap {
     seat: Seat,
     collector: Arc<Collector>,
-    links: Links,
+    casts: CastQueues,
     followed: Vec<Followed>,
     /// Their open requests. A command that arrives by two ways shares its rounds with itself.
     open: Vec<(TraceKey, Hop)>,
@@ -55,8 +55,8 @@ struct Followed {
 }
 
 impl Tap {
-    pub fn new(seat: Seat, collector: Arc<Collector>, links: Links) -> Self {
-        Self { seat, collector, links, followed: Vec::new(), open: Vec::new(), is_woken: false }
+    pub fn new(seat: Seat, collector: Arc<Collector>, casts: CastQueues) -> Self {
+        Self { seat, collector, casts, followed: Vec::new(), open: Vec::new(), is_woken: false }
     }
 
     /// Whether it follows anything. Only then must it see the shard's inputs and outputs.
@@ -148,7 +148,7 @@ impl Tap {
             self.is_woken && !is_round && followed.open.iter().any(|open| open.to != hop.to);
         let name = if is_hedge { format!("{name} (hedge)") } else { name.to_owned() };
         let watch = Cast::Watch { trace: followed.trace, hop, partition: partition.0 };
-        self.links.cast(Seat(hop.to), watch.into_message());
+        self.casts.send(Seat(hop.to), watch.into_message());
         self.open.push((followed.trace, hop));
         followed.open.push(hop);
         followed.note(What::Sent { hop, within: followed.within, name });
@@ -163,7 +163,7 @@ impl Tap {
         match origin == self.seat.0 {
             true => self.collector.take(number, events),
             false => {
-                _ = self.links.cast(Seat(origin), Cast::Events { number, events }.into_message())
+                _ = self.casts.send(Seat(origin), Cast::Events { number, events }.into_message())
             }
         }
     }
