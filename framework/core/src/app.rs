@@ -163,8 +163,8 @@ pub trait App: Clone + Send + 'static {
     /// The [namespaces](App::namespace) that are agreed when a cluster is founded. The app's own name
     /// stands for its [`Plan::primary`] commands without a namespace.
     ///
-    /// In a running cluster, those without a [definition](App::definitions) become agreed when the first member starts
-    /// with the app. That needs a finalized upgrade.
+    /// In a running cluster, they become agreed when the first member starts with the app. That needs a finalized
+    /// upgrade. One with a [definition](App::definitions) must be created instead, if the cluster has any.
     fn agreed_namespaces(&self) -> Vec<String> {
         vec![Self::NAME.to_owned()]
     }

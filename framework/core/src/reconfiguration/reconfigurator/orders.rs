@@ -83,7 +83,7 @@ impl Reconfigurator {
             false if ring.is_paused() => Err(OrderRefused::Busy),
             false => self
                 .check_wire(ring, FEATURE_LEVEL)
-                .map(|()| ring.finalize(now.wall).leaving_unagreed(self.of_apps()).into()),
+                .map(|()| ring.finalize(now.wall).leaving_unagreed(self.of_apps(ring)).into()),
         });
         self.propose_for(now, caller, result, out);
     }
@@ -221,15 +221,17 @@ impl Reconfigurator {
         Ok(ring.agree_on(now.wall, agreed).leaving_unagreed([&name].into_iter()))
     }
 
-    /// The namespaces without a definition that this node's apps would found as agreed.
-    fn of_apps(&self) -> impl Iterator<Item = &String> {
-        let is_own = |name: &&String| !self.definitions.contains_key(*name);
+    /// The namespaces that this node's apps would found as agreed, and that need no definition in `ring`.
+    fn of_apps(&self, ring: &Ring) -> impl Iterator<Item = &String> {
+        let takes_configured = ring.definitions().is_none();
+        let is_own =
+            move |name: &&String| takes_configured || !self.definitions.contains_key(*name);
         self.agreed.iter().filter(is_own).filter(|name| check_name(name).is_ok())
     }
 
     /// The agreed namespaces of the next ring, if this member has an app that the cluster was not founded with.
     pub(super) fn with_new_apps(&self, ring: &Ring) -> Option<BTreeSet<String>> {
-        let mut new = self.of_apps().filter(|name| ring.is_unchosen(name)).peekable();
+        let mut new = self.of_apps(ring).filter(|name| ring.is_unchosen(name)).peekable();
         let is_due = new.peek().is_some() && ring.member(self.seat).is_some();
         is_due.then(|| new.chain(ring.agreed()).cloned().collect())
     }

@@ -67,13 +67,40 @@ fn an_upgrade_changes_the_consistency_of_no_app_that_is_there() {
     assert_eq!(agreed(&nodes), ["new"]);
 }
 
-#[test]
-fn a_namespace_that_only_the_configuration_of_a_later_node_has_is_not_created() {
-    let mut nodes = founded(FEATURE_LEVEL);
-    nodes.agreed.insert("carts".to_owned());
+fn configure(nodes: &mut Nodes, namespace: &str) {
+    nodes.agreed.insert(namespace.to_owned());
     let (app, settings, logged_since) = (crate::id::AppId(1), Default::default(), Epoch::NONE);
     let definition = Definition { app, n: 3, r: None, w: None, settings, logged_since };
-    nodes.definitions.insert("carts".to_owned(), definition);
+    nodes.definitions.insert(namespace.to_owned(), definition);
+}
+
+#[test]
+fn a_namespace_that_only_the_configuration_of_a_later_node_has_is_not_created() {
+    let mut nodes = Nodes { wire: FEATURE_LEVEL, has_disks: true, ..Nodes::new(3) };
+    configure(&mut nodes, "old");
+    NAMES.iter().for_each(|name| nodes.start(name));
+    nodes.pass(Duration::from_secs(1));
+    configure(&mut nodes, "carts");
     restart(&mut nodes, &NAMES);
+    assert_eq!(agreed(&nodes), ["old"]);
+}
+
+#[test]
+fn the_namespaces_of_a_store_that_is_added_become_agreed() {
+    let mut nodes = founded(FEATURE_LEVEL);
+    configure(&mut nodes, "carts");
+    restart(&mut nodes, &["a"]);
+    assert_eq!(agreed(&nodes), ["carts", "old"]);
+}
+
+#[test]
+fn an_upgrade_changes_the_consistency_of_no_namespace_of_a_configuration() {
+    let mut nodes = founded(FEATURE_LEVEL - 1);
+    configure(&mut nodes, "carts");
+    nodes.wire = FEATURE_LEVEL;
+    restart(&mut nodes, &NAMES);
+    nodes.tell(seat("a"), ControlIn::Finalize { caller: CallerId(0) });
+    nodes.pass(Duration::from_secs(20));
+    assert!(nodes.ring("b").is_finalized());
     assert_eq!(agreed(&nodes), ["old"]);
 }
