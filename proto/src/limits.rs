@@ -69,9 +69,8 @@ impl Default for WireLimits {
             command_bytes_max: 66 * MIB,
             reply_bytes_max: 66 * MIB,
             seen_bytes_max: 8 * MIB,
-            // A client's key is prefixed with an app's id, a namespace's name and its length.
-            key_bytes_max: 64 * KIB + 512,
-            value_bytes_max: 64 * MIB + 4 * KIB,
+            key_bytes_max: Entry::KEY_BYTES_MAX,
+            value_bytes_max: Entry::VALUE_BYTES_MAX,
             records_max: 64 * 1024,
             members_max: 4 * 1024,
             capabilities_max: 64,

@@ -135,3 +135,22 @@ fn its_help_and_its_errors_have_its_own_name() {
     assert!(code == Some(78) && said.starts_with("server: cannot read /nowhere"), "{said}");
     assert_eq!(run("bench").0, Some(64));
 }
+
+/// Runs `dev` with one node.
+fn dev() -> (Process, Http) {
+    let http = free_port();
+    let words = format!("dev --nodes 1 --http-port {http} --peer-port {}", free_port());
+    let node = Process::start(server().args(words.split(' ')));
+    let mut client = Http::new(format!("127.0.0.1:{http}"));
+    client.until_replicated(1);
+    (node, client)
+}
+
+#[test]
+fn a_single_node_stores_no_key_that_it_could_not_hand_over() {
+    let (_node, mut client) = dev();
+    for (bytes, status) in [(64 << 10, 200), (70_000, 500)] {
+        let add = format!(r#"{{"name": "{}", "by": 1}}"#, "x".repeat(bytes));
+        assert_eq!(client.ask("POST", "/v1/counters/ask", &add).status, status);
+    }
+}

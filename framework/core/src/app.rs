@@ -41,6 +41,8 @@ use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+#[doc(hidden)]
+pub use erased::no_such_namespace;
 pub use erased::{AppPanic, Apps, DuplicateApp, ErasedApp, Reconciled, Tick, Unanswered};
 pub use plan::{Kind, Plan, Reconcile};
 pub use records::siblings::{Context, Sibling, Siblings, SiblingsUnchanged, key_of_sibling};
@@ -175,7 +177,7 @@ pub trait App: Clone + Send + 'static {
     /// Why not, for the operator.
     fn check_agreed(&self, namespace: &str) -> Result<(), String> {
         let is_known = self.agreed_namespaces().iter().any(|name| name == namespace);
-        if is_known { Ok(()) } else { Err(erased::no_such_namespace(namespace)) }
+        if is_known { Ok(()) } else { Err(no_such_namespace(namespace)) }
     }
 
     /// The [namespaces](App::namespace) that the app is configured with, if operators may change them.

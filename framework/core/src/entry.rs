@@ -13,3 +13,25 @@ pub struct Entry {
     /// The record under it.
     pub record: Record,
 }
+
+/// The largest record that can travel between nodes.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RecordLimits {
+    pub key_bytes_max: usize,
+    pub value_bytes_max: usize,
+}
+
+impl Default for RecordLimits {
+    fn default() -> Self {
+        Self { key_bytes_max: Entry::KEY_BYTES_MAX, value_bytes_max: Entry::VALUE_BYTES_MAX }
+    }
+}
+
+impl Entry {
+    /// The default limit on a key. A client's key is prefixed with an app's id, a namespace's name and its length.
+    #[doc(hidden)]
+    pub const KEY_BYTES_MAX: usize = (64 << 10) + 512;
+    /// The default limit on a value.
+    #[doc(hidden)]
+    pub const VALUE_BYTES_MAX: usize = (64 << 20) + (4 << 10);
+}

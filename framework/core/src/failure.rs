@@ -69,9 +69,11 @@ pub enum Failure {
         /// The app's id.
         app: u32,
     },
-    /// The app could not decode the command (app versions differ), or wrote under a read-only plan
-    /// (a bug in the app). Nothing happened.
-    #[error("the app cannot run this command: it cannot decode it, or its plan only reads")]
+    /// The app could not decode the command (app versions differ), wrote under a read-only plan
+    /// (a bug in the app), or wrote a key or value that no peer would take. Nothing happened.
+    #[error(
+        "the app cannot run this command: it cannot decode it, its plan only reads, or it writes a record that is too large"
+    )]
     BadCommand,
     /// A record does not have the type that the app expects: another version of the app wrote it.
     /// Nothing happened.

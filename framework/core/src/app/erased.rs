@@ -9,7 +9,7 @@ use thiserror::Error;
 
 use crate::app::{Answers, App, Grant, Plan, Reconcile, Records, table_key};
 use crate::codec::Undecodable;
-use crate::entry::Entry;
+use crate::entry::{Entry, RecordLimits};
 use crate::id::{AppId, NamespaceId};
 use crate::key::Key;
 use crate::panic::text_of;
@@ -268,19 +268,32 @@ impl<A: App> ErasedApp for A {
 }
 
 /// Why an app does not make a namespace agreed that is not its own.
-pub(super) fn no_such_namespace(namespace: &str) -> String {
+#[doc(hidden)]
+#[must_use]
+pub fn no_such_namespace(namespace: &str) -> String {
     format!("there is no namespace {namespace:?}")
 }
 
 /// The apps of one node, in the order of their ids.
 #[derive(Default)]
-pub struct Apps(Vec<(AppId, Box<dyn ErasedApp>)>);
+pub struct Apps(Vec<(AppId, Box<dyn ErasedApp>)>, RecordLimits);
 
 impl Apps {
     /// No apps.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
+    }
+
+    /// The same apps, for links with other than the default limits.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn limited_to(self, key_bytes_max: usize, value_bytes_max: usize) -> Self {
+        Self(self.0, RecordLimits { key_bytes_max, value_bytes_max })
+    }
+
+    pub(crate) fn record_limits(&self) -> RecordLimits {
+        self.1
     }
 
     /// The union of all apps' [`App::replica_counts`].
@@ -545,7 +558,7 @@ impl Apps {
 
 impl Clone for Apps {
     fn clone(&self) -> Self {
-        Self(self.0.iter().map(|(id, app)| (*id, app.fork())).collect())
+        Self(self.0.iter().map(|(id, app)| (*id, app.fork())).collect(), self.1)
     }
 }
 

@@ -182,12 +182,24 @@ impl ReplicaStore {
             Effects { has_misread: true, .. } => Err(Refusal::UnreadableRecord.into()),
             Effects { is_early: true, .. } => Err(Refusal::NotReady.into()),
             Effects { has_overstepped: true, .. } => Err(Refusal::BadCommand.into()),
+            _ if self.writes_what_cannot_travel() => Err(Refusal::BadCommand.into()),
             Effects { uses_reserve, .. } => {
                 let needed = if uses_reserve { Room::Reserve } else { Room::Free };
                 self.check_room(&self.effects.writes, needed)?;
                 Ok(reply)
             }
         }
+    }
+
+    /// Whether the command writes a record that no peer would take, and that would so hold up each move of its partition.
+    /// A long key that is stored already can still be changed and deleted.
+    #[inline]
+    fn writes_what_cannot_travel(&self) -> bool {
+        let limits = self.apps.record_limits();
+        self.effects.writes.iter().any(|Entry { key, record }| {
+            record.value.as_ref().is_some_and(|value| value.len() > limits.value_bytes_max)
+                || key.len() > limits.key_bytes_max && self.table.get(key).is_none()
+        })
     }
 
     /// Resets an app's own state after a command that must run again.

@@ -45,6 +45,7 @@ impl Config {
         index: u8,
         apps: Apps,
     ) -> Shard {
+        let limits = &self.links.limits;
         Shard::new(ShardSettings {
             seat: self.name.seat(),
             node: who.id,
@@ -56,7 +57,7 @@ impl Config {
             durability,
             cache_bytes_max: self.cache_bytes_max,
             transfers: self.transfers.clone(),
-            apps,
+            apps: apps.limited_to(limits.key_bytes_max, limits.value_bytes_max),
         })
     }
 

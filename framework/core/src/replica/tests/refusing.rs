@@ -38,6 +38,21 @@ fn a_command_that_writes_where_it_may_only_read_is_refused_and_writes_nothing() 
 }
 
 #[test]
+fn a_record_that_no_peer_would_take_is_refused_unless_its_key_is_stored() {
+    let mut world = World::primary();
+    let longest = "k".repeat(Entry::KEY_BYTES_MAX - size_of::<AppId>());
+    let longer = format!("{longest}k");
+    assert_eq!(world.run(&set(&longer, 1), Some(10)), refused(Refusal::BadCommand));
+    assert_eq!(world.store.stats(), TableStats::default());
+    world.run(&set(&longest, 1), Some(10));
+    world.apply(vec![entry(&longer, 2, 10)]);
+    world.run(&set(&longer, 1), Some(20));
+    assert!(world.read(&longest).is_some() && world.read(&longer) == world.read(&longest));
+    world.store.apps = world.store.apps.clone().limited_to(100, 0);
+    assert_eq!(world.run(&set("k", 1), Some(30)), refused(Refusal::BadCommand));
+}
+
+#[test]
 fn a_stamp_that_nobody_could_get_past_is_refused() {
     let mut world = World::primary();
     let at_limit = Stamp::LIMIT.0;
