@@ -83,7 +83,11 @@ impl NodeAddressArgs {
         // A node sends a structured error. Any other response is shown verbatim.
         let cause = match serde_json::from_str::<ErrorBody>(&body) {
             Ok(ErrorBody { error }) if error.code == "unknown_route" => {
-                anyhow!("{}: {} may run an earlier release", error.message, self.address)
+                anyhow!(
+                    "{}: {} may run an earlier release, or lack the store",
+                    error.message,
+                    self.address
+                )
             }
             Ok(ErrorBody { error }) => anyhow!("{}", error.message),
             Err(_) => anyhow!("{}{path}: {status}: {body}", self.address),
@@ -123,7 +127,7 @@ mod tests {
         let body = r#"{"error": {"code": "busy", "message": "a change is under way"}}"#;
         assert_eq!(said(409, body), "a change is under way");
         let body = r#"{"error": {"code": "unknown_route", "message": "no route"}}"#;
-        assert_eq!(said(404, body), "no route: h:1 may run an earlier release");
+        assert_eq!(said(404, body), "no route: h:1 may run an earlier release, or lack the store");
         assert_eq!(said(502, "<html>"), "h:1/v1/x: 502: <html>");
     }
 }

@@ -47,9 +47,10 @@ impl RemoteNode {
         let answer = self.whom.client().get("/v1/backup").await.map_err(AskError::into_failure)?;
         match answer.status {
             200 => Ok(read(&answer.body)?),
-            404 => {
-                Err(anyhow!("{address} does not support backups; is it an older release?").into())
-            }
+            404 => Err(anyhow!(
+                "{address} does not support backups; is it an older release, or without the store?"
+            )
+            .into()),
             status => Err(rejection(status, answer.body.as_bytes())),
         }
     }

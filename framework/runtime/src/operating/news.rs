@@ -163,6 +163,11 @@ impl ChangeLogger {
         });
         let unfit = agreed.iter().filter_map(|name| {
             let why = apps.check_agreed(name).err()?;
+            if why == peer_ring_core::app::no_such_namespace(name) {
+                return Some(Err(format!(
+                    "{name} is agreed, but this node has no such app or namespace: give all nodes the same"
+                )));
+            }
             Some(Err(format!(
                 "{name} is agreed, but this node does not serve it so: {why}. Mend the \
                  configuration, or run `peer-ring namespace set {name} --consistency quorum`"
