@@ -14,6 +14,7 @@ use peer_ring_core::id::check_name;
 use peer_ring_fronts::{FrontOptions, FrontSecurity, Module, RedisCommand, ServeError, Serving};
 
 use crate::config::section::Section;
+use crate::config::sections::Sections;
 use crate::config::{NodeConfig, tree};
 use crate::handle::{AppHandle, Handles};
 
@@ -169,6 +170,9 @@ impl Server {
             self.mistakes.push(format!("the configuration has a block {name} already"));
         } else {
             self.defaults.sections.set(S::default());
+            let unknown = Sections::unknown_paths::<S>();
+            self.mistakes
+                .extend(unknown.map(|path| format!("the block {name} has no field {path}")));
         }
         self
     }

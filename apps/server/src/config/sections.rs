@@ -106,10 +106,34 @@ impl Sections {
     /// Replaces each secret that is set, in the tree of a whole configuration.
     pub fn hide_secrets(&self, whole: &mut Value) {
         for path in self.paths(ErasedSection::secrets) {
-            if let Some(secret) = whole.pointer_mut(&pointer(&path)).filter(|it| !it.is_null()) {
+            // A list on the way is hidden as a whole.
+            let secret = path.split('.').try_fold(&mut *whole, |outer, name| match outer {
+                Value::Object(block) => block.get_mut(name),
+                other => Some(other),
+            });
+            if let Some(secret) = secret.filter(|it| !it.is_null()) {
                 *secret = HIDDEN.into();
             }
         }
+    }
+
+    /// Whether `field`, a dotted path that may have indices, is a secret, lies within one, or is a list with one.
+    pub fn is_secret(&self, field: &str) -> bool {
+        let (outer, index) = field.split_once('[').unwrap_or((field, ""));
+        let is_within =
+            |inner: &str, outer: &str| format!("{inner}.").starts_with(&format!("{outer}."));
+        self.paths(ErasedSection::secrets)
+            .any(|path| is_within(outer, &path) || !index.is_empty() && is_within(&path, outer))
+    }
+
+    /// The paths in `RELOADED` and `SECRETS` of `S` that are no field of it.
+    pub fn unknown_paths<S: Section>() -> impl Iterator<Item = &'static str> {
+        // Its default does not show all fields, but the parser knows them.
+        S::RELOADED.iter().chain(S::SECRETS).copied().filter(|path| {
+            let nest = |inner: Value, name: &str| Value::from_iter([(name, inner)]);
+            let file = nest(path.rsplit('.').fold(Value::Null, nest), S::NAME).to_string();
+            S::default().with_text(&file).is_err_and(|it| it.problem.contains("unknown field"))
+        })
     }
 
     /// Whether `text` names a block that has secrets.

@@ -94,3 +94,40 @@ fn a_block_cannot_take_the_name_of_another() {
     let (code, said) = Place::new().refusal(server().section::<Ring>(), "");
     assert!(code == 70 && said.ends_with("the configuration has a block ring already"), "{said}");
 }
+
+#[test]
+fn a_secret_that_is_no_field_is_a_mistake() {
+    #[derive(Default, Serialize, Deserialize)]
+    struct Mail {
+        #[serde(skip_serializing_if = "Option::is_none")]
+        key: Option<String>,
+    }
+    impl Section for Mail {
+        const NAME: &'static str = "mail";
+        const SECRETS: &'static [&'static str] = &["key", "kye"];
+    }
+    let (code, said) = Place::new().refusal(server().section::<Mail>(), "");
+    assert!(code == 70 && said.ends_with("is wrong: the block mail has no field kye"), "{said}");
+}
+
+#[test]
+fn a_secret_in_a_list_or_of_the_wrong_type_is_not_shown() {
+    #[derive(Default, Serialize, Deserialize)]
+    #[serde(default)]
+    struct Bank {
+        pin: u32,
+        branches: Vec<Bank>,
+    }
+    impl Section for Bank {
+        const NAME: &'static str = "bank";
+        const SECRETS: &'static [&'static str] = &["pin", "branches.pin"];
+    }
+    let (place, server) = (Place::new(), server().section::<Bank>());
+    for block in ["bank: {pin: a-secret}", "bank: {branches: [{pin: a-secret}]}"] {
+        let (_, said) = place.refusal(server.clone(), block);
+        assert!(said.contains("pin: is wrong") && !said.contains("-secret"), "{said}");
+    }
+    let _node = place.start(server, "bank: {branches: [{pin: 987654321}]}");
+    let shown = place.client().get("/v1/config").unwrap().body;
+    assert!(shown.contains("bank.branches") && !shown.contains("987654321"), "{shown}");
+}
