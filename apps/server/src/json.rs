@@ -2,7 +2,7 @@
 
 use axum::body::{Body, HttpBody, to_bytes};
 use axum::extract::State;
-use axum::http::StatusCode;
+use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use axum::{Json, Router};
@@ -26,8 +26,14 @@ pub fn json_api<A: App<Command: Sync> + Sync>(node: AppHandle<A>) -> Router {
 
 async fn ask<A: App<Command: Sync> + Sync>(
     State(node): State<AppHandle<A>>,
+    headers: HeaderMap,
     body: Body,
 ) -> Result<Response, HttpError> {
+    if headers.contains_key("idempotency-key") {
+        let message =
+            "nothing was done: this route takes no Idempotency-Key, and a retry may apply twice";
+        return Err(HttpError::new(StatusCode::BAD_REQUEST, "bad_request", message));
+    }
     if body.size_hint().lower() > BODY_BYTES_MAX as u64 {
         let message = format!("nothing was done: the body has more than {BODY_BYTES_MAX} bytes");
         return Err(HttpError::new(StatusCode::PAYLOAD_TOO_LARGE, "too_large", message));

@@ -88,8 +88,8 @@ impl RunningServer {
                 .starts
                 .iter()
                 .try_for_each(|start| start(&mut starting))
-                .and_then(|()| starting.check_commands(server.is_built_in))
                 .or_exit(Exit::Config)?;
+            starting.check_commands(server.is_built_in).or_exit(Exit::NodeDied)?;
             starting.modules.push(live::module(Arc::clone(&live)));
             (server.serve)(starting, settings.fronts, security).await.map_err(|cause| {
                 let exit = if cause.is::<std::io::Error>() { Exit::System } else { Exit::Config };

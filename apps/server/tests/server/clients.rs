@@ -35,6 +35,8 @@ fn a_bad_command_gets_an_error_and_changes_nothing() {
         assert_eq!((answer.status, &error["code"]), (status, &code.into()));
         assert_eq!(error["may_have_happened"], false);
     }
+    let mut retrying = place.client().with_header("idempotency-key: k");
+    assert_eq!(retrying.post("/v1/shop/ask", "\"a\"").unwrap().status, 400);
     assert_eq!(place.client().post("/v1/shop/ask", "\"a\"").unwrap().pair(), (200, "1"));
 }
 
@@ -115,9 +117,9 @@ fn a_redis_command_that_another_would_hide_is_refused() {
         (server().redis("shop", Sell), "Sell"),
     ] {
         let server = server.redis("other", move |_: AppHandle<Shop>| Named(name));
-        let (_, said) = Place::new().refusal(server, STEP);
+        let (code, said) = Place::new().refusal(server, STEP);
         let expected = format!("two Redis commands are called {}", name.to_uppercase());
-        assert!(said.ends_with(&expected), "{said}");
+        assert!(code == 70 && said.ends_with(&expected), "{said}");
     }
 }
 
