@@ -20,6 +20,7 @@ use clap::{ArgMatches, Command, FromArgMatches, Subcommand};
 use clap_complete::Shell;
 
 use crate::exit::{self, CommandFailure, Exit, OrExit, program};
+use crate::logging;
 use crate::server::Server;
 
 /// A server on peer-ring: one node, a whole cluster for a laptop, and the commands that operate a cluster.
@@ -74,6 +75,8 @@ impl Server {
             Ok(matches) => matches,
             Err(error) => return refuse(&error),
         };
+        // A panic goes to the log, which has a thread of its own.
+        let _flush = logging::FinishOnPanic;
         let outcome = match matches.subcommand_name().is_some_and(C::has_subcommand) {
             true => C::from_arg_matches(&matches).map(run),
             false => self.run(&matches, line),

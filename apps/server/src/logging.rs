@@ -97,6 +97,17 @@ pub fn finish() {
     }
 }
 
+/// Calls [`finish`] when a panic unwinds past it.
+pub struct FinishOnPanic;
+
+impl Drop for FinishOnPanic {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            finish();
+        }
+    }
+}
+
 /// Writes each log event in one piece.
 struct LogWriter(Output);
 
