@@ -16,7 +16,8 @@ use peer_ring::Sighting;
 
 use crate::config::discovery::{DiscoverySection, StaticMember, StaticSection};
 use crate::config::log::LogSection;
-use crate::config::{NodeConfig, check, load, settings};
+use crate::config::problem::ConfigProblems;
+use crate::config::{NodeConfig, check, environment, load, settings};
 use crate::exit::{CommandFailure, Exit, OrExit, program};
 use crate::output::Output;
 use crate::server::{STORE, Server};
@@ -71,7 +72,8 @@ pub struct DevArgs {
     /// The address to listen on.
     #[arg(long, value_name = "IP", default_value_t = IpAddr::V4(Ipv4Addr::LOCALHOST))]
     pub listen: IpAddr,
-    /// Take the blocks of the apps, such as `namespaces`, from this configuration file. Its other blocks are not used.
+    /// Take the blocks of the apps, such as `namespaces`, from this configuration file. Their variables override
+    /// them. Other blocks are not used, and nothing is reloaded.
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
 }
@@ -81,11 +83,7 @@ pub struct DevArgs {
 /// # Errors
 /// The cluster cannot start, or a node stops unexpectedly.
 pub fn dev(server: &Server, options: &DevArgs) -> Result<Exit, CommandFailure> {
-    let mut server = server.clone();
-    if let Some(file) = &options.config {
-        server.defaults.sections =
-            load::read(&server.defaults, file).or_exit(Exit::Config)?.sections;
-    }
+    let server = with_sections(server.clone(), options.config.clone()).or_exit(Exit::Config)?;
     logging::start(&LogSection { level: LOG_LEVEL.to_owned(), ..LogSection::default() })
         .or_exit(Exit::Usage)?;
     let mut configs = options.configs(&server).or_exit(Exit::Usage)?;
@@ -94,6 +92,21 @@ pub fn dev(server: &Server, options: &DevArgs) -> Result<Exit, CommandFailure> {
         tracing::info!("{lowered}");
     }
     actix_rt::System::new().block_on(run(&server, options, configs))
+}
+
+/// `server` with the blocks of its apps from `file` and their variables, which are then its only ones.
+fn with_sections(mut server: Server, file: Option<PathBuf>) -> anyhow::Result<Server> {
+    let blocks = server.defaults.sections.names().map(|name| environment::variable(&[name.into()]));
+    let blocks: Vec<_> = blocks.map(|name| name + "_").collect();
+    let mut variables = server.environment()?.variables;
+    variables.retain(|(name, _)| blocks.iter().any(|it| format!("{name}_").starts_with(it)));
+    if let Some(file) = &file {
+        server.defaults.sections = load::read(&server.defaults, file)?.sections;
+    }
+    server.defaults.sections = environment::overlay(server.defaults.clone(), &variables)?.sections;
+    ConfigProblems::of(server.defaults.sections.problems())?;
+    (server.file, server.variables) = (file, Some(variables));
+    Ok(server)
 }
 
 async fn run(
@@ -332,6 +345,14 @@ mod tests {
         let names: Vec<_> = config.members().unwrap().into_iter().map(|it| it.name).collect();
         assert_eq!(format!("{names:?}"), "[n1, n2, n3]");
         assert!(config.ring.bootstrap_expect > Some(1), "it never founds a cluster alone");
+    }
+
+    #[test]
+    fn only_the_variables_of_the_apps_apply() {
+        let given = [("PEER_RING_NAMESPACES", "{extra: {}}"), ("PEER_RING_NODE_THREADS", "7")];
+        let server = with_sections(server().variables(&given), None).unwrap();
+        assert!(server.defaults.sections.tree()["namespaces"]["extra"].is_object());
+        assert_eq!(server.variables.unwrap().len(), 1);
     }
 
     #[test]

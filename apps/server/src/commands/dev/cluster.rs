@@ -17,7 +17,7 @@ use crate::commands::dev::command::{DevCommand, HELP};
 use crate::commands::dev::watch::said;
 use crate::config::NodeConfig;
 use crate::config::discovery::{DiscoverySection, StaticSection};
-use crate::config::load::ProcessEnvironment;
+use crate::config::load;
 use crate::config::origin::Loaded;
 use crate::exit::{CommandFailure, in_full};
 use crate::running::{Launch, RunningServer};
@@ -331,8 +331,10 @@ async fn start(
     config: &NodeConfig,
     listed: watch::Receiver<Vec<Sighting>>,
 ) -> Result<RunningServer, CommandFailure> {
-    let (written, process) = (serde_json::Value::Null, ProcessEnvironment::default());
-    let loaded = Loaded::new(config.clone(), &server.defaults, &written, &process);
+    let file = load::as_written(server.file.as_deref());
+    let written = config.sections.names().filter_map(|name| Some((name, file.get(name)?.clone())));
+    let loaded =
+        Loaded::new(config.clone(), &server.defaults, &written.collect(), &server.environment()?);
     let running = RunningServer::launch(server, Launch::of_member(loaded, listed)?).await?;
     running.until_ring().await?;
     Ok(running)
