@@ -59,7 +59,7 @@ pub fn parse(defaults: &NodeConfig, text: &str) -> Result<NodeConfig, YamlError>
         written.take().into_iter().try_for_each(|name| sections.read(name, text))?;
         Ok(NodeConfig { sections, parts: defaults.parts.clone(), ..node })
     };
-    parse().map_err(|error| match may_be_shown(defaults, text) {
+    parse().map_err(|error: YamlError| match may_be_shown(defaults, text) {
         true => error,
         false
             if defaults.sections.is_secret(&error.field) && !error.problem.starts_with(IS_TEXT) =>

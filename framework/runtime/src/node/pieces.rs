@@ -45,7 +45,7 @@ impl Config {
         index: u8,
         apps: Apps,
     ) -> Shard {
-        let limits = &self.links.limits;
+        let limits = &self.limits;
         Shard::new(ShardSettings {
             seat: self.name.seat(),
             node: who.id,
