@@ -66,3 +66,44 @@ fn an_author_s_mistake_is_named_before_anything_starts() {
         assert!(code == 70 && said.ends_with(expected), "{said}");
     }
 }
+
+/// What all nodes of this program have logged since the first call.
+fn log() -> String {
+    static TEXT: std::sync::Mutex<Vec<u8>> = std::sync::Mutex::new(Vec::new());
+    struct Writer;
+    impl std::io::Write for Writer {
+        fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
+            TEXT.lock().unwrap().write(bytes)
+        }
+        fn flush(&mut self) -> std::io::Result<()> {
+            Ok(())
+        }
+    }
+    _ = tracing_subscriber::fmt().with_ansi(false).with_writer(|| Writer).try_init();
+    String::from_utf8_lossy(&TEXT.lock().unwrap()).into_owned()
+}
+
+#[test]
+fn the_log_names_the_node_that_lacks_an_app() {
+    use peer_ring::{Config, Node, NodeName, Sighting};
+    log();
+    let all = ["old", "new"].map(|name| (name, peer_ring_testkit::ports::free_address()));
+    let members = all.map(|(name, at)| Sighting::new(NodeName::new(name).unwrap(), at.to_string()));
+    let [old, new] = all.map(|(name, listen)| {
+        let mut config = Config::new(name).unwrap();
+        (config.listen, config.members) = (listen, members.to_vec());
+        Node::builder().config(config).app(Shop { step: 1 })
+    });
+    let _nodes = [old.launch().unwrap(), new.also(Kv::default()).launch().unwrap()];
+    until("it is logged", PATIENCE, || log().contains("old does not run the app kv, unlike new"));
+}
+
+#[test]
+fn a_healthy_node_with_two_apps_does_not_advise_to_give_up_agreement() {
+    log();
+    let place = Place::new();
+    let node = place.start(Server::new().store().app(Shop { step: 1 }), "");
+    assert_eq!(place.runtime.block_on(node.handle::<Shop>().ask("a".into())), Ok(1));
+    place.runtime.block_on(node.stop());
+    assert!(!log().contains("shop is agreed, but"), "{}", log());
+}

@@ -1,7 +1,9 @@
 //! An app's block of the configuration.
 
-use peer_ring_server::Section;
+use peer_ring_server::{Problems, Section};
+use peer_ring_testkit::PATIENCE;
 use serde::{Deserialize, Serialize};
+use tokio::time::timeout;
 
 use crate::shop::{Place, Settings, Shop, server};
 
@@ -52,7 +54,9 @@ fn a_reload_applies_what_the_block_lists_and_nothing_else() {
     assert!(std::sync::Arc::ptr_eq(&before, &shop.settings()));
     place.write("shop: {step: 7, prices: {milk: 3}}");
     node.reload().unwrap();
-    let after = place.runtime.block_on(shop.settings_after(&before));
+    let after = place
+        .runtime
+        .block_on(async { timeout(PATIENCE, shop.settings_after(&before)).await.unwrap() });
     assert_eq!((after.step, &after.prices), (1, &[("milk".to_owned(), 3)].into()));
     let shown = place.client().get("/v1/config").unwrap().json();
     assert_eq!(shown["pending"][0]["field"], "shop.step");
@@ -130,4 +134,37 @@ fn a_secret_in_a_list_or_of_the_wrong_type_is_not_shown() {
     let _node = place.start(server, "bank: {branches: [{pin: 987654321}]}");
     let shown = place.client().get("/v1/config").unwrap().body;
     assert!(shown.contains("bank.branches") && !shown.contains("987654321"), "{shown}");
+}
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+struct Bank {
+    keys: Vec<String>,
+    is_broke: bool,
+}
+
+impl Section for Bank {
+    const NAME: &'static str = "bank";
+    const SECRETS: &'static [&'static str] = &["keys"];
+
+    fn check(&self, problems: &mut Problems) {
+        if self.is_broke {
+            problems.add("is_broke", "is set");
+        }
+    }
+}
+
+#[test]
+fn a_secret_that_is_a_list_is_hidden_too() {
+    let place = Place::new();
+    let _node = place.start(server().section::<Bank>(), "bank: {keys: [first-secret]}");
+    let body = place.client().get("/v1/config").unwrap().body;
+    assert!(body.contains("bank.keys") && !body.contains("-secret"), "{body}");
+}
+
+#[test]
+fn the_problems_of_all_blocks_are_said() {
+    let blocks = "bank: {is_broke: true}\nshop: {step: 2, step_max: 1}";
+    let (_, said) = Place::new().refusal(server().section::<Bank>(), blocks);
+    assert!(said.contains("bank.is_broke: ") && said.contains("shop.step: "), "{said}");
 }

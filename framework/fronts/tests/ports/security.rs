@@ -91,3 +91,12 @@ fn a_port_with_tls_tells_a_plain_client_so() {
     assert_eq!(Redis::to(server.redis).ask("PING"), "-ERR this port requires TLS");
     assert_eq!(raw::get(server.http, "/healthz").code(), "tls_required");
 }
+
+#[test]
+fn every_method_of_a_module_that_may_change_something_needs_the_right_to_write() {
+    let (server, _file) = with_users();
+    for method in ["POST", "PUT", "PATCH", "DELETE"] {
+        let mut reader = Client::new(server.http).with_header("authorization: Bearer reader");
+        assert_eq!(reader.ask(method, "/v1/counters/hello", "").unwrap().status, 403, "{method}");
+    }
+}

@@ -185,3 +185,40 @@ async fn a_node_with_two_services_of_one_name_does_not_start() {
     let error = builder.service(|_| Relay::default(), drop).launch().err().unwrap();
     assert!(error.to_string().contains("two are called relay"), "{error}");
 }
+
+#[actix_rt::test]
+async fn the_callers_of_a_service_learn_that_the_node_has_stopped() {
+    struct Told(mpsc::UnboundedSender<()>);
+    impl peer_ring::Callers<Event> for Told {
+        fn deliver(&mut self, _: Event, _: &mut Vec<std::task::Waker>) {}
+        fn stop(&mut self, _: &mut Vec<std::task::Waker>) {
+            _ = self.0.send(());
+        }
+    }
+    let (mut config, (sender, mut told)) = (Config::new("n1").unwrap(), mpsc::unbounded_channel());
+    config.listen = free_address();
+    let node = Node::builder().config(config).app(Hits).start().await.unwrap();
+    let _service = node.handle().start_service(|_| Relay::default(), Told(sender)).unwrap();
+    node.stop().await;
+    assert_eq!(timeout(PATIENCE, told.recv()).await, Ok(Some(())));
+}
+
+#[actix_rt::test]
+async fn a_request_to_an_idle_service_sets_its_timer() {
+    let all = ["n1", "n2"].map(|name| (name, free_address()));
+    let (sender, mut received) = mpsc::unbounded_channel::<Event>();
+    let members = all.map(|(name, at)| Sighting::new(NodeName::new(name).unwrap(), at.to_string()));
+    let start = |(name, listen)| {
+        let (mut config, sender) = (Config::new(name).unwrap(), sender.clone());
+        (config.listen, config.members) = (listen, members.to_vec());
+        let builder = Node::builder().config(config).app(Hits);
+        builder.service(|_| Relay::default(), move |event| _ = sender.send(event)).start()
+    };
+    let nodes: Vec<_> = join_all(all.map(start)).await.into_iter().map(Result::unwrap).collect();
+    // A change of the cluster would set the timer too, but there is none before each request.
+    for hits in 1..=10 {
+        nodes[0].handle().service_handle::<Relay>().unwrap().tell("page");
+        let counted = Event::Counted(Some(hits));
+        while timeout(PATIENCE, received.recv()).await.unwrap().unwrap() != counted {}
+    }
+}

@@ -199,3 +199,23 @@ async fn of_many_addresses_few_are_asked_at_once() {
     tokio::time::sleep(Duration::from_millis(200)).await;
     assert_eq!(taken.load(Ordering::SeqCst), AT_ONCE_MAX, "the others wait for their turn");
 }
+
+#[actix_rt::test]
+async fn a_node_that_does_not_know_how_many_found_a_cluster_awaits_its_seeds() {
+    struct Seeded(Arc<AtomicUsize>);
+    impl Source for Seeded {
+        fn run(self: Box<Self>, _: Facts) -> BoxFuture<'static, Result<(), SourceError>> {
+            std::future::pending().boxed()
+        }
+        fn await_seeds(&mut self) {
+            self.0.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+    for (expect, calls) in [(None, 1), (Some(1), 0)] {
+        let (mut config, told) = (Config::new("n1").unwrap(), Arc::new(AtomicUsize::new(0)));
+        (config.listen, config.changes.bootstrap_expect) = (free_address(), expect);
+        let source: Box<dyn Source> = Box::new(Seeded(Arc::clone(&told)));
+        let _node = Node::builder().config(config).app(Echo).discovery(source).launch().unwrap();
+        assert_eq!(told.load(Ordering::Relaxed), calls, "{expect:?}");
+    }
+}

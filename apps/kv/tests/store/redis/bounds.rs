@@ -196,3 +196,13 @@ fn every_type_works_under_keys_around_the_length_at_which_they_are_shortened() {
         }
     }
 }
+
+#[test]
+fn every_command_that_writes_a_string_checks_its_size_in_the_same_words() {
+    let world = limited(Limits { value_bytes_max: 1_000, ..Limits::default() });
+    let (mut redis, value) = (Redis::to(world.redis[0]), "v".repeat(1_001));
+    for start in ["SETNX k", "GETSET k", "APPEND k", "SETRANGE k 0", "MSETNX k"] {
+        let told = redis.ask(&format!("{start} {value}"));
+        assert_eq!(told, "-TOOLARGE a value of 1001 bytes is larger than 1000", "{start}");
+    }
+}

@@ -189,3 +189,23 @@ fn clients_of_all_nodes_count_and_transfer_without_losing_anything() {
         assert_eq!((winners, &totals[..]), (1, "[100 -100 100]"), "{consistency:?}");
     }
 }
+
+#[test]
+fn every_command_has_its_keys_where_redis_has_them() {
+    if !is_there("redis-server") {
+        return;
+    }
+    let (world, real) = (World::alone(), RealRedis::start());
+    let (mut ours, mut theirs) = (Redis::to(world.redis[0]), Redis::to(real.address));
+    // The first key, the last key and the step follow the flags.
+    let keys = |told: String| Some(told.split_once("] :")?.1.split(" [").next()?.to_owned());
+    let mut wrong = Vec::new();
+    for name in ours.ask("COMMAND LIST").trim_matches(['[', ']']).split(' ') {
+        let line = format!("COMMAND INFO {name}");
+        let (ours, theirs) = (keys(ours.ask(&line)), keys(theirs.ask(&line)));
+        if theirs.is_some() && ours != theirs {
+            wrong.push(format!("{name}: {ours:?}, not {theirs:?}"));
+        }
+    }
+    assert_eq!(wrong, [""; 0]);
+}
