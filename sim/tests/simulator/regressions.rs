@@ -6,6 +6,7 @@ use std::path::Path;
 use peer_ring_sim::limiter::Limits;
 use peer_ring_sim::pubsub::Hubs;
 use peer_ring_sim::queue::Queues;
+use peer_ring_sim::queue::blocking::Blocking;
 use peer_ring_sim::run;
 use peer_ring_sim::schedule;
 use peer_ring_sim::store::Store;
@@ -20,6 +21,11 @@ fn every_schedule_that_was_kept_keeps_its_promises() {
 #[test]
 fn so_do_those_of_queues() {
     replay(&Queues, "queue/regressions");
+}
+
+#[test]
+fn so_do_those_of_blocked_consumers() {
+    replay(&Blocking::default(), "blocking/regressions");
 }
 
 #[test]

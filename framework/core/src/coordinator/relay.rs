@@ -18,7 +18,7 @@ use smallvec::SmallVec;
 use crate::actor::{Instant, Now, Outbox, earliest};
 use crate::change::{BULKY_BYTES, Relayed, transfer_time};
 use crate::coordinator::change::Late;
-use crate::coordinator::op::{Again, Client, Op, Relay, Stage, is_about_the_ring};
+use crate::coordinator::op::{Again, Client, Op, Relay, Resend, Stage, is_about_the_ring};
 use crate::coordinator::{Coordinator, Out, Verdict};
 use crate::failure::Failure;
 use crate::id::{PartitionId, RequestId, Seat};
@@ -33,6 +33,9 @@ const AVOIDED_FOR: Duration = Duration::from_secs(2);
 const UNREADY_PAUSE_MAX: Duration = Duration::from_millis(80);
 /// The round trips until a new proposer answers: its own, a prepare, the first batch, a check and the command's batch.
 const TAKEOVER_ROUND_TRIPS: u32 = 5;
+/// How many changes go to one busy owner for a third or later time, within a pause between copies. More would add to
+/// the queue of an owner that is overloaded.
+const FURTHER_COPIES_MAX: u8 = 32;
 
 /// When the owners that changes were handed to last answered anything.
 pub(super) struct Contacts(AHashMap<Seat, Contact>);
@@ -43,6 +46,20 @@ struct Contact {
     avoided_until: Instant,
     /// The partition of the last bulky change handed to it, and until when that may hold up others.
     bulky: Option<(PartitionId, Instant)>,
+    /// How many further copies it may get, and until when.
+    copies: (u8, Instant),
+}
+
+impl Contact {
+    /// Whether it may get a further copy, which is then counted. A new count lasts `until`.
+    fn takes_copy(&mut self, now: Now, until: Instant) -> bool {
+        if self.copies.1 <= now.tick {
+            self.copies = (FURTHER_COPIES_MAX, until);
+        }
+        let left = self.copies.0.checked_sub(1);
+        self.copies.0 = left.unwrap_or(0);
+        left.is_some()
+    }
 }
 
 impl Contacts {
@@ -177,7 +194,8 @@ impl Coordinator {
         let for_disk =
             if op.is_relayed() { Duration::ZERO } else { self.proposers.patience.for_disk };
         let patience = self.hedge_after_max(&op, 2 * TAKEOVER_ROUND_TRIPS) / 2 + for_disk;
-        let again = (bytes < BULKY_BYTES).then(|| (now.tick + patience * 2, detours));
+        let again = Resend { at: now.tick + patience * 2, detours, is_first: true };
+        let again = (bytes < BULKY_BYTES).then_some(again);
         let patience = patience * waits + transfer_time(2 * bytes);
         op.enter(Stage::Relay(Relay { to, patience, again }));
         op.goes_on_at = Some(now.tick + patience);
@@ -224,11 +242,9 @@ impl Coordinator {
         let silent_at =
             (contact.heard_at + relay.patience).max(held_up.map_or(now.tick, |(_, until)| until));
         if silent_at > now.tick {
-            if let Some((_, detours)) = relay.again.filter(|(at, _)| *at <= now.tick) {
-                self.relay_again(now, id, op, (relay, detours), out);
-            }
-            let again_at = relay.again.map(|(at, _)| at).filter(|at| *at > now.tick);
-            op.goes_on_at = earliest([Some(silent_at), again_at]);
+            let again = relay.again.map(|again| self.resend(now, id, op, (relay, again), out));
+            op.enter(Stage::Relay(Relay { again, ..relay }));
+            op.goes_on_at = earliest([Some(silent_at), again.map(|it| it.at)]);
             return Verdict::Wait;
         }
         contact.avoided_until = now.tick + AVOIDED_FOR;
@@ -249,22 +265,28 @@ impl Coordinator {
         Verdict::Wait
     }
 
-    /// Sends a change once more to an owner that is busy, since the request or its answer may have been lost. An owner that
-    /// is still at it ignores the copy.
-    fn relay_again(
-        &self,
+    /// Sends a change again to an owner that is busy, if that is due, since each request or answer may have been lost.
+    /// An owner that is still at it ignores the copy. Returns when the next one is due.
+    fn resend(
+        &mut self,
         now: Now,
         id: RequestId,
         op: &mut Op,
-        (relay, detours): (Relay, u8),
+        (relay, again): (Relay, Resend),
         out: &mut Outbox<Out>,
-    ) {
-        op.note_late(relay.to, id);
-        op.count_late_requests(relay.to, 1);
-        let relayed = Relayed { ticket: op.ticket(), detours };
-        let request = self.forward_request(now, op, relay.to, None, Some(relayed));
-        out.push(Out::Send { to: op.seat(relay.to), id, request });
-        op.enter(Stage::Relay(Relay { again: None, ..relay }));
+    ) -> Resend {
+        if again.at > now.tick {
+            return again;
+        }
+        let (to, at) = (op.seat(relay.to), now.tick + relay.patience / 2);
+        if again.is_first || self.contacts.of(to).takes_copy(now, at) {
+            op.note_late(relay.to, id);
+            op.count_late_requests(relay.to, 1);
+            let relayed = Relayed { ticket: op.ticket(), detours: again.detours };
+            let request = self.forward_request(now, op, relay.to, None, Some(relayed));
+            out.push(Out::Send { to, id, request });
+        }
+        Resend { at, is_first: false, ..again }
     }
 
     /// Tells the peers whose changes wait for the proposer's task `id` that it makes progress.

@@ -44,8 +44,15 @@ pub struct Relay {
     pub to: u8,
     /// How long that owner may be silent.
     pub patience: Duration,
-    /// When it is sent once more if that owner only answers other requests, and with which detours.
-    pub again: Option<(Instant, u8)>,
+    /// How it is sent again if that owner only answers other requests.
+    pub again: Option<Resend>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct Resend {
+    pub at: Instant,
+    pub detours: u8,
+    pub is_first: bool,
 }
 
 #[derive(Clone, Debug)]

@@ -20,10 +20,10 @@ impl World {
         assert_eq!(self.asked(), owners);
     }
 
-    /// A node that owns nothing. The primary has answered only other requests since it got the change.
-    fn with_busy_primary() -> Self {
+    /// A node that owns nothing. The primary has answered only other requests since it got the changes.
+    fn with_busy_primary(changes: u64) -> Self {
         let mut world = Self::at(3);
-        world.ask(Plan::change(3), &set("k", 1));
+        (0..changes).for_each(|_| world.ask(Plan::change(3), &set("k", 1)));
         for _ in 0..8 {
             let (from, response) = (world.owner(0), Response::Forwarded(Ok(Bytes::new())));
             world.tell(In::Answer { from, id: RequestId(0), response });
@@ -81,15 +81,20 @@ fn a_slow_disk_at_most_doubles_the_wait_for_the_primary() {
 }
 
 #[test]
-fn a_primary_that_answers_only_other_requests_gets_the_change_once_more() {
-    let world = World::with_busy_primary();
-    assert_eq!(world.asked(), [0, 0]);
-    assert_eq!(world.sent[0].1, world.sent[1].1, "it has the same id");
+fn a_primary_that_answers_only_other_requests_gets_the_change_again_and_again() {
+    let world = World::with_busy_primary(1);
+    assert_eq!(world.asked(), [0; 7]);
+    assert!(world.sent.iter().all(|it| it.1 == world.sent[0].1), "it has the same id");
+}
+
+#[test]
+fn an_overloaded_primary_gets_each_change_twice_and_few_copies_more() {
+    assert_eq!(World::with_busy_primary(500).asked(), [0; 2 * 500 + 5 * 32]);
 }
 
 #[test]
 fn a_denial_of_a_busy_primary_says_nothing_of_the_second_copy() {
-    let mut world = World::with_busy_primary();
+    let mut world = World::with_busy_primary(1);
     (0..3).for_each(|index| world.fail_at(index, false));
     assert_eq!(world.reply(), Some(&not_met(1, true)));
 }
