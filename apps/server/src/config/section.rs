@@ -43,8 +43,8 @@ pub trait Section: Default + Serialize + DeserializeOwned + Send + Sync + 'stati
     /// [`AppHandle::settings`](crate::AppHandle::settings). The others need a restart.
     const RELOADED: &'static [&'static str] = &[];
 
-    /// The dotted paths of the fields that `--print-config`, `config show` and the log hide. A list with such a field
-    /// is hidden as a whole.
+    /// The dotted paths of the fields that `--print-config`, `config show` and the log hide. A list or a map with such
+    /// a field, as in `accounts.password`, is hidden as a whole.
     const SECRETS: &'static [&'static str] = &[];
 
     /// Reports what is wrong. A node does not start with a problem, and a reload with one changes nothing.

@@ -20,8 +20,8 @@ trait ErasedSection: Any + Send + Sync {
     fn tree(&self) -> serde_json::Result<Value>;
     fn with_tree(&self, tree: Value) -> serde_json::Result<Arc<dyn ErasedSection>>;
     fn with_text(&self, file: &str) -> Result<Arc<dyn ErasedSection>, YamlError>;
-    fn reloaded(&self) -> &'static [&'static str];
-    fn secrets(&self) -> &'static [&'static str];
+    fn reloaded(&self) -> Vec<&'static str>;
+    fn secrets(&self) -> Vec<&'static str>;
     fn report(&self, problems: &mut Problems);
 }
 
@@ -39,12 +39,17 @@ impl<S: Section> ErasedSection for S {
         Ok(Arc::new(blocks.remove(S::NAME).unwrap_or_default()))
     }
 
-    fn reloaded(&self) -> &'static [&'static str] {
-        S::RELOADED
+    fn reloaded(&self) -> Vec<&'static str> {
+        S::RELOADED.to_vec()
     }
 
-    fn secrets(&self) -> &'static [&'static str] {
-        S::SECRETS
+    /// Each path ends at the first list, map or other value whose inner names are not fixed.
+    fn secrets(&self) -> Vec<&'static str> {
+        let hidden = |path: &'static str| {
+            let mut outer = path.match_indices('.').map(|(at, _)| &path[..at]);
+            outer.find(|it| !is_unknown_field::<S>(&format!("{it}.?"))).unwrap_or(path)
+        };
+        S::SECRETS.iter().copied().map(hidden).collect()
     }
 
     fn report(&self, problems: &mut Problems) {
@@ -106,34 +111,21 @@ impl Sections {
     /// Replaces each secret that is set, in the tree of a whole configuration.
     pub fn hide_secrets(&self, whole: &mut Value) {
         for path in self.paths(ErasedSection::secrets) {
-            // A list on the way is hidden as a whole.
-            let secret = path.split('.').try_fold(&mut *whole, |outer, name| match outer {
-                Value::Object(block) => block.get_mut(name),
-                other => Some(other),
-            });
-            if let Some(secret) = secret.filter(|it| !it.is_null()) {
+            if let Some(secret) = whole.pointer_mut(&pointer(&path)).filter(|it| !it.is_null()) {
                 *secret = HIDDEN.into();
             }
         }
     }
 
-    /// Whether `field`, a dotted path that may have indices, is a secret, lies within one, or is a list with one.
+    /// Whether `field`, a dotted path that may have indices, is a secret or lies within one.
     pub fn is_secret(&self, field: &str) -> bool {
-        let (outer, index) = field.split_once('[').unwrap_or((field, ""));
-        let is_within =
-            |inner: &str, outer: &str| format!("{inner}.").starts_with(&format!("{outer}."));
-        self.paths(ErasedSection::secrets)
-            .any(|path| is_within(outer, &path) || !index.is_empty() && is_within(&path, outer))
+        let field = format!("{}.", field.replace('[', "."));
+        self.paths(ErasedSection::secrets).any(|path| field.starts_with(&format!("{path}.")))
     }
 
     /// The paths in `RELOADED` and `SECRETS` of `S` that are no field of it.
     pub fn unknown_paths<S: Section>() -> impl Iterator<Item = &'static str> {
-        // Its default does not show all fields, but the parser knows them.
-        S::RELOADED.iter().chain(S::SECRETS).copied().filter(|path| {
-            let nest = |inner: Value, name: &str| Value::from_iter([(name, inner)]);
-            let file = nest(path.rsplit('.').fold(Value::Null, nest), S::NAME).to_string();
-            S::default().with_text(&file).is_err_and(|it| it.problem.contains("unknown field"))
-        })
+        S::RELOADED.iter().chain(S::SECRETS).copied().filter(|path| is_unknown_field::<S>(path))
     }
 
     /// Whether `text` names a block that has secrets.
@@ -161,11 +153,20 @@ impl Sections {
 
     fn paths(
         &self,
-        of: fn(&dyn ErasedSection) -> &'static [&'static str],
+        of: fn(&dyn ErasedSection) -> Vec<&'static str>,
     ) -> impl Iterator<Item = String> {
         let each = self.0.iter();
-        each.flat_map(move |(name, it)| of(&**it).iter().map(move |path| format!("{name}.{path}")))
+        each.flat_map(move |(name, it)| {
+            of(&**it).into_iter().map(move |path| format!("{name}.{path}"))
+        })
     }
+}
+
+/// Whether a struct in `S` refuses the dotted `path`. The default of `S` does not show all fields, but the parser knows them.
+fn is_unknown_field<S: Section>(path: &str) -> bool {
+    let nest = |inner: Value, name: &str| Value::from_iter([(name, inner)]);
+    let file = nest(path.rsplit('.').fold(Value::Null, nest), S::NAME).to_string();
+    S::default().with_text(&file).is_err_and(|it| it.problem.contains("unknown field"))
 }
 
 /// A dotted path as a JSON pointer.

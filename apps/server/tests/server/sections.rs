@@ -136,6 +136,35 @@ fn a_secret_in_a_list_or_of_the_wrong_type_is_not_shown() {
     assert!(shown.contains("bank.branches") && !shown.contains("987654321"), "{shown}");
 }
 
+#[test]
+fn a_secret_in_the_entries_of_a_map_hides_the_map_and_one_in_a_block_only_itself() {
+    #[derive(Default, Serialize, Deserialize)]
+    #[serde(default)]
+    struct Account {
+        user: String,
+        pin: u32,
+    }
+    #[derive(Default, Serialize, Deserialize)]
+    #[serde(default)]
+    struct Mail {
+        accounts: std::collections::BTreeMap<String, Account>,
+        main: Option<Account>,
+    }
+    impl Section for Mail {
+        const NAME: &'static str = "mail";
+        const SECRETS: &'static [&'static str] = &["accounts.pin", "main.pin"];
+    }
+    let (place, server) = (Place::new(), server().section::<Mail>());
+    let (_, said) = place.refusal(server.clone(), "mail: {accounts: {ann: {pin: a-secret}}}");
+    assert!(said.contains("pin: is wrong") && !said.contains("-secret"), "{said}");
+    let block =
+        "mail: {accounts: {ann: {pin: 987654321}}, main: {user: postmaster, pin: 987654321}}";
+    let _node = place.start(server, block);
+    let shown = place.client().get("/v1/config").unwrap().body;
+    assert!(shown.contains("mail.accounts") && shown.contains("postmaster"), "{shown}");
+    assert!(!shown.contains("987654321"), "{shown}");
+}
+
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 struct Bank {
