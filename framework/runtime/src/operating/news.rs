@@ -104,7 +104,13 @@ impl ChangeLogger {
         let mut lines = Vec::from_iter((is_first && ours != theirs).then(|| format!(
             "ring.partitions is {ours}, and is ignored: the cluster has {theirs}; `peer-ring ring apply --partitions` changes that"
         )));
-        let Some(defined) = ring.definitions() else { return lines };
+        let Some(defined) = ring.definitions() else {
+            let logged = configured.iter().filter(|(_, it)| it.is_logged());
+            lines.extend(logged.map(|(name, _)| format!(
+                "namespaces.{name}.history_ms is ignored: the cluster was founded without it; `peer-ring namespace set {name} --history` changes that"
+            )));
+            return lines;
+        };
         for (name, ours) in ring.adopted(configured) {
             let is_alike = |theirs: &Definition| {
                 let ours = Definition { logged_since: theirs.logged_since, ..ours.clone() };
@@ -205,7 +211,7 @@ fn stays_unagreed(ring: &Ring, name: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use peer_ring_core::actor::Wall;
-    use peer_ring_core::id::NodeName;
+    use peer_ring_core::id::{AppId, NodeName};
     use peer_ring_core::ring::{Blueprint, Ring, Strategy};
     use peer_ring_core::view::{Health, PeerHealth};
 
@@ -239,6 +245,21 @@ mod tests {
         view.ring = view.ring.map(|ring| Arc::new(ring.begin(Wall(0), members).unwrap()));
         let line = news.ring(&view).unwrap();
         assert_eq!(line, "ring 2: partitions move; members: n1, n2, n3");
+    }
+
+    #[test]
+    fn a_history_that_the_cluster_was_founded_without_is_said_once_to_be_ignored() {
+        let (app, settings) = (AppId(1), Default::default());
+        let plain = Definition { app, n: 2, r: None, w: None, settings, logged_since: Epoch::NONE };
+        let logged = Definition { logged_since: Definition::FROM_NOW, ..plain.clone() };
+        let configured = [("plain".to_owned(), plain), ("orders".to_owned(), logged)].into();
+        let (mut news, view) = (ChangeLogger::default(), view(PeerState::Alive));
+        let mut lines = || news.ignored(&view, Partitions::new(8).unwrap(), &configured);
+        let first = lines();
+        assert!(
+            matches!(&first[..], [it] if it.starts_with("namespaces.orders.history_ms is ignored"))
+        );
+        assert!(lines().is_empty());
     }
 
     #[test]
