@@ -276,7 +276,10 @@ pub fn no_such_namespace(namespace: &str) -> String {
 
 /// The apps of one node, in the order of their ids.
 #[derive(Default)]
-pub struct Apps(Vec<(AppId, Box<dyn ErasedApp>)>, RecordLimits);
+pub struct Apps {
+    each: Vec<(AppId, Box<dyn ErasedApp>)>,
+    record_limits: RecordLimits,
+}
 
 impl Apps {
     /// No apps.
@@ -289,11 +292,11 @@ impl Apps {
     #[doc(hidden)]
     #[must_use]
     pub fn limited_to(self, key_bytes_max: usize, value_bytes_max: usize) -> Self {
-        Self(self.0, RecordLimits { key_bytes_max, value_bytes_max })
+        Self { record_limits: RecordLimits { key_bytes_max, value_bytes_max }, ..self }
     }
 
     pub(crate) fn record_limits(&self) -> RecordLimits {
-        self.1
+        self.record_limits
     }
 
     /// The union of all apps' [`App::replica_counts`].
@@ -316,14 +319,14 @@ impl Apps {
         &self,
         chosen: impl Fn(&dyn ErasedApp) -> bool,
     ) -> BTreeSet<u8> {
-        let apps = self.0.iter().map(|(_, app)| app.as_ref());
+        let apps = self.each.iter().map(|(_, app)| app.as_ref());
         apps.filter(|app| chosen(*app)).flat_map(|app| app.replica_counts()).collect()
     }
 
     /// The union of all apps' [`App::agreed_namespaces`].
     #[must_use]
     pub fn agreed_namespaces(&self) -> BTreeSet<String> {
-        self.0.iter().flat_map(|(_, app)| app.agreed_namespaces()).collect()
+        self.each.iter().flat_map(|(_, app)| app.agreed_namespaces()).collect()
     }
 
     /// Whether any app lets an operator make `namespace` agreed; see [`App::check_agreed`].
@@ -331,7 +334,7 @@ impl Apps {
     /// # Errors
     /// The reason of the app that has the namespace, if one has.
     pub fn check_agreed(&self, namespace: &str) -> Result<(), String> {
-        let reasons = self.0.iter().map(|(_, app)| app.why_not_agreed(namespace));
+        let reasons = self.each.iter().map(|(_, app)| app.why_not_agreed(namespace));
         let Some(reasons) = reasons.collect::<Option<Vec<_>>>() else { return Ok(()) };
         let unknown = no_such_namespace(namespace);
         Err(reasons.into_iter().find(|it| *it != unknown).unwrap_or(unknown))
@@ -340,19 +343,19 @@ impl Apps {
     /// The union of all apps' [`App::definitions`].
     #[must_use]
     pub fn definitions(&self) -> Definitions {
-        self.0.iter().flat_map(|(_, app)| app.definitions()).collect()
+        self.each.iter().flat_map(|(_, app)| app.definitions()).collect()
     }
 
     /// See [`App::define`].
     pub fn define(&mut self, definitions: &Definitions) {
-        self.0.iter_mut().for_each(|(_, app)| app.define(definitions));
+        self.each.iter_mut().for_each(|(_, app)| app.define(definitions));
     }
 
     /// All apps' [`App::quotas`], with prefixes of table keys.
     #[must_use]
     pub fn quotas(&self) -> Vec<Quota> {
         let mut all = Vec::new();
-        for (id, app) in &self.0 {
+        for (id, app) in &self.each {
             for mut quota in app.quotas() {
                 quota.prefixes.iter_mut().for_each(|it| *it = table_key(*id, it).into());
                 all.push(quota);
@@ -364,7 +367,7 @@ impl Apps {
     /// The name of an app that has no [`App::POSITION`], if there is one.
     #[must_use]
     pub fn without_positions(&self) -> Option<&'static str> {
-        self.0.iter().find(|(_, app)| app.position().is_none()).map(|(_, app)| app.name())
+        self.each.iter().find(|(_, app)| app.position().is_none()).map(|(_, app)| app.name())
     }
 
     /// The position of the record under a table key. If its app does not tell, it is that of the key.
@@ -403,7 +406,7 @@ impl Apps {
 
     /// The [announced](App::ANNOUNCED) records of each app among `writes`, which are in key order.
     pub fn announced<'w>(&self, writes: &'w [Entry]) -> impl Iterator<Item = (AppId, &'w [Entry])> {
-        self.0.iter().filter_map(move |(id, app)| {
+        self.each.iter().filter_map(move |(id, app)| {
             let (id_bytes, prefix) = (id.0.to_be_bytes(), app.announced()?);
             let is_before = |it: &Entry| it.key.iter().lt(id_bytes.iter().chain(prefix));
             let rest = &writes[writes.partition_point(is_before)..];
@@ -416,7 +419,7 @@ impl Apps {
 
     /// The records of each app among `writes` that are [announced for their values](App::ANNOUNCED_VALUES).
     pub fn announced_values(&self, writes: &[Entry]) -> impl Iterator<Item = (AppId, Vec<Entry>)> {
-        self.0.iter().filter_map(move |(id, app)| {
+        self.each.iter().filter_map(move |(id, app)| {
             let (id_bytes, prefix) = (id.0.to_be_bytes(), app.announced_values()?);
             let has_prefix = |it: &&Entry| {
                 it.record.value.as_ref().is_some_and(|value| value.starts_with(prefix))
@@ -434,7 +437,7 @@ impl Apps {
             let id = *id;
             app.cache_prefixes().into_iter().map(move |prefix| table_key(id, &prefix))
         };
-        let mut prefixes: Vec<_> = self.0.iter().flat_map(of_app).collect();
+        let mut prefixes: Vec<_> = self.each.iter().flat_map(of_app).collect();
         prefixes.sort_unstable();
         prefixes.dedup_by(|longer, shorter| longer.starts_with(shorter));
         prefixes
@@ -443,7 +446,7 @@ impl Apps {
     /// Whether any app [has sloppy writes](App::has_sloppy_writes).
     #[must_use]
     pub fn have_sloppy_writes(&self) -> bool {
-        self.0.iter().any(|(_, app)| app.has_sloppy_writes())
+        self.each.iter().any(|(_, app)| app.has_sloppy_writes())
     }
 
     /// Whether any app has a cache or sloppy writes. Both rely on the
@@ -462,7 +465,7 @@ impl Apps {
     /// The apps' periodic tasks.
     #[must_use]
     pub fn ticks(&self) -> Vec<(AppId, Tick)> {
-        self.0.iter().filter_map(|(id, app)| Some((*id, app.tick()?))).collect()
+        self.each.iter().filter_map(|(id, app)| Some((*id, app.tick()?))).collect()
     }
 
     /// Adds an app.
@@ -478,9 +481,9 @@ impl Apps {
         }
         let id = AppId::of(app.name());
         match self.place_of(id) {
-            Ok(at) => Err(DuplicateApp { name: app.name(), held: self.0[at].1.name() }),
+            Ok(at) => Err(DuplicateApp { name: app.name(), held: self.each[at].1.name() }),
             Err(at) => {
-                self.0.insert(at, (id, Box::new(app)));
+                self.each.insert(at, (id, Box::new(app)));
                 Ok(())
             }
         }
@@ -528,43 +531,44 @@ impl Apps {
     /// Replaces one app with a copy of its instance in `fresh`.
     pub fn renew(&mut self, id: AppId, fresh: &Self) {
         if let (Ok(at), Some(fresh)) = (self.place_of(id), fresh.get(id)) {
-            self.0[at].1 = fresh.fork();
+            self.each[at].1 = fresh.fork();
         }
     }
 
     /// The names of all apps, in the order of their ids.
     pub fn names(&self) -> impl Iterator<Item = &'static str> {
-        self.0.iter().map(|(_, app)| app.name())
+        self.each.iter().map(|(_, app)| app.name())
     }
 
     /// The app with this id.
     pub fn get_mut(&mut self, id: AppId) -> Option<&mut (dyn ErasedApp + 'static)> {
         let at = self.place_of(id).ok()?;
-        Some(self.0[at].1.as_mut())
+        Some(self.each[at].1.as_mut())
     }
 
     /// The app with this id.
     #[must_use]
     pub fn get(&self, id: AppId) -> Option<&dyn ErasedApp> {
         let at = self.place_of(id).ok()?;
-        Some(self.0[at].1.as_ref())
+        Some(self.each[at].1.as_ref())
     }
 
     /// The index of the app with this id, or its insertion point.
     fn place_of(&self, id: AppId) -> Result<usize, usize> {
-        self.0.binary_search_by_key(&id, |(id, _)| *id)
+        self.each.binary_search_by_key(&id, |(id, _)| *id)
     }
 }
 
 impl Clone for Apps {
     fn clone(&self) -> Self {
-        Self(self.0.iter().map(|(id, app)| (*id, app.fork())).collect(), self.1)
+        let each = self.each.iter().map(|(id, app)| (*id, app.fork())).collect();
+        Self { each, record_limits: self.record_limits }
     }
 }
 
 impl From<&Apps> for AppPositions {
     fn from(apps: &Apps) -> Self {
-        let apps = apps.0.iter();
+        let apps = apps.each.iter();
         Self {
             positions: apps.clone().filter_map(|(id, app)| Some((*id, app.position()?))).collect(),
             unplaced: apps.filter_map(|(id, app)| Some((*id, app.unplaced()?))).collect(),
