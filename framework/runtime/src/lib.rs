@@ -60,6 +60,7 @@ pub mod flight;
 mod handle;
 mod host;
 mod links;
+mod lock;
 mod node;
 mod operating;
 pub mod security;

@@ -26,7 +26,7 @@ mod who;
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use actix::Addr;
 use peer_ring_core::id::{ClusterId, NodeName, Seat};
@@ -44,6 +44,7 @@ use crate::host::control_port::{ControlHost, ControlPort, LinkControl};
 use crate::host::listeners::Listeners;
 use crate::host::routing::Routing;
 use crate::host::shard_port::{ShardHost, ShardPort};
+use crate::lock::lock;
 use crate::node::stop::Stopper;
 use crate::operating::stats::LinkStats;
 use crate::security::PeerTls;
@@ -327,10 +328,6 @@ impl LinkControl for Links {
     fn end_discovery(&self) {
         self.complete_contacts();
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Binds the listener for peers.

@@ -6,7 +6,7 @@
 //! appears in the file without its cause.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
@@ -14,6 +14,7 @@ use peer_ring_core::id::ActorId;
 use peer_ring_proto::flight::End;
 
 use crate::flight::file::{File, RecordingSpace};
+use crate::lock::lock;
 
 /// How often the buffers are drained. A killed process loses this much of the recording.
 const PAUSE: Duration = Duration::from_millis(20);
@@ -163,10 +164,6 @@ impl Drop for TapeState {
     fn drop(&mut self) {
         self.empty(Some(End::Stopped));
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

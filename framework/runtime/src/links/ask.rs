@@ -14,8 +14,9 @@ use peer_ring_core::id::NodeName;
 use peer_ring_core::peer::Lane;
 use tokio::time::sleep;
 
+use crate::links::Links;
 use crate::links::dial::{self, DialError, IdentityCheck, LastDialError};
-use crate::links::{Links, lock};
+use crate::lock::lock;
 
 /// A running peer dials within this many maximum backoff periods.
 const PAUSES: u32 = 2;

@@ -18,7 +18,8 @@ use tonic::{Code, Status};
 
 use crate::links::read::{LinkEnd, pump};
 use crate::links::table::MadeBy;
-use crate::links::{Inbound, Links, Outbound, lock};
+use crate::links::{Inbound, Links, Outbound};
+use crate::lock::lock;
 use crate::node::stop::{NodeFailure, ShutdownPhase};
 use crate::security::TlsProblem;
 

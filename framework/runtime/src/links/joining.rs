@@ -14,7 +14,8 @@ use peer_ring_core::id::{ClusterId, NodeName, Seat};
 use peer_ring_proto::hello::{HelloRefusal, PeerIdentity};
 use tokio::time::{Instant, timeout};
 
-use crate::links::{Links, lock};
+use crate::links::Links;
+use crate::lock::lock;
 
 /// The peers known from this node's own discovery, with their addresses.
 #[derive(Debug)]

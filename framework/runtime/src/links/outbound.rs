@@ -5,7 +5,7 @@
 //! error response instead.
 
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 
 use futures::Stream;
@@ -13,6 +13,11 @@ use peer_ring_core::failure::Failure;
 use peer_ring_core::peer::{Body, Message, Refusal, Response};
 use peer_ring_core::ring::LOG_WIRE_MIN;
 use peer_ring_proto::{Frame, PackError, Packer, QueueLimits, RawFrame, WireLimits, WireVersion};
+
+use crate::lock::lock;
+
+/// The first protocol whose nodes read by [`for_stored_keys`].
+const STORED_KEYS_PROTOCOL_MIN: u32 = 7;
 
 /// Takes messages for one link, from any thread.
 #[derive(Clone)]
@@ -25,6 +30,8 @@ struct Queue {
     /// Frames of the handshake go first.
     first: Vec<RawFrame>,
     packer: Packer,
+    limits: WireLimits,
+    room: QueueLimits,
     version: WireVersion,
     /// The protocol that both sides have agreed on, which may be a feature level.
     protocol: u32,
@@ -47,6 +54,8 @@ impl Outbound {
         let queue = Arc::new(Mutex::new(Queue {
             first: vec![first.encode(version)],
             packer: Packer::new(limits, version, room),
+            limits: *limits,
+            room,
             version,
             protocol: version.number(),
             waker: None,
@@ -61,6 +70,9 @@ impl Outbound {
     pub fn speak(&self, protocol: u32) {
         let (mut queue, version) = (lock(&self.0), spoken(protocol));
         queue.packer.speak(version);
+        if protocol >= STORED_KEYS_PROTOCOL_MIN {
+            queue.packer = Packer::new(&for_stored_keys(&queue.limits), version, queue.room);
+        }
         (queue.version, queue.protocol) = (version, protocol);
     }
 
@@ -202,8 +214,13 @@ pub(super) fn spoken(protocol: u32) -> WireVersion {
     WireVersion::under(protocol).expect("one of those that this node says it speaks")
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+/// `limits` without the default limit on keys. No command writes a longer key, but earlier releases have stored such
+/// keys, and their partitions must be able to move.
+pub(super) fn for_stored_keys(limits: &WireLimits) -> WireLimits {
+    match limits.key_bytes_max == WireLimits::default().key_bytes_max {
+        true => WireLimits { key_bytes_max: limits.message_bytes_max, ..*limits },
+        false => *limits,
+    }
 }
 
 #[cfg(test)]
@@ -246,6 +263,19 @@ mod tests {
         }
         assert_eq!(next(&mut frames), Some(Some(Frame::Batch(vec![message(1); 3]))));
         assert_eq!(next(&mut frames), None);
+    }
+
+    #[test]
+    fn a_key_above_the_limit_goes_only_to_a_peer_that_reads_it() {
+        for (protocol, is_sent) in [(6, false), (7, true)] {
+            let (outbound, _frames) = link(1_000);
+            outbound.speak(protocol);
+            let response = Response::Lacking { keys: vec![Bytes::from(vec![0; 70_000])] };
+            let body = Body::Response { id: RequestId(1), response };
+            let _ = outbound.send(Message { epoch: Epoch(1), body });
+            let (_, _, refused) = outbound.counts();
+            assert_eq!(refused == 0, is_sent, "protocol {protocol}");
+        }
     }
 
     #[test]

@@ -6,12 +6,13 @@ use futures::StreamExt;
 use peer_ring_core::id::{ActorId, Seat};
 use peer_ring_core::peer::{Body, Message};
 use peer_ring_core::wiring::{ControlIn, ShardIn, actor_of};
-use peer_ring_proto::{Frame, RawFrame, Reassembler, WireError, WireVersion, decode};
+use peer_ring_proto::{Frame, RawFrame, Reassembler, WireError, WireLimits, WireVersion, decode};
 use thiserror::Error;
 use tonic::Status;
 
 use crate::host::actor_host::Inputs;
 use crate::host::shard_port::ShardHost;
+use crate::links::outbound::for_stored_keys;
 use crate::links::{Inbound, Links};
 
 /// Why a link ended.
@@ -52,14 +53,15 @@ pub(super) async fn pump(
     version: WireVersion,
     frames: &mut Inbound,
 ) -> LinkEnd {
-    let mut reassembler = Reassembler::new(&links.0.limits);
+    let limits = for_stored_keys(&links.0.limits);
+    let mut reassembler = Reassembler::new(&limits);
     loop {
         let raw = match frames.next().await {
             Some(Ok(raw)) => raw,
             None => return LinkEnd::Closed,
             Some(Err(status)) => return LinkEnd::Transport(status),
         };
-        let messages = match unpack(links, raw, version, &mut reassembler) {
+        let messages = match unpack(&limits, raw, version, &mut reassembler) {
             Ok(messages) => messages,
             Err(end) => return end,
         };
@@ -70,12 +72,11 @@ pub(super) async fn pump(
 }
 
 fn unpack(
-    links: &Links,
+    limits: &WireLimits,
     raw: RawFrame,
     version: WireVersion,
     reassembler: &mut Reassembler,
 ) -> Result<Vec<Message>, LinkEnd> {
-    let limits = &links.0.limits;
     match Frame::decode(raw, version, limits)? {
         Frame::Batch(messages) => Ok(messages),
         Frame::Chunk(chunk) => match reassembler.push(chunk)? {

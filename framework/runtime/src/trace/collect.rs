@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use peer_ring_core::app::Apps;
@@ -17,6 +17,7 @@ use tokio::time::{Instant, timeout_at};
 use super::event::{Event, TraceKey, What, now_us};
 use super::tap::FOLLOWED_FOR;
 use super::{LINGER, Subject, Trace, Wanted, build};
+use crate::lock::lock;
 
 /// How many finished traces are kept.
 const RECENT_MAX: usize = 16;
@@ -156,8 +157,4 @@ async fn gather(mut receiver: mpsc::UnboundedReceiver<Vec<Event>>) -> Vec<Event>
         }
     }
     events
-}
-
-pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -12,7 +12,7 @@ use peer_ring_core::key::Key;
 use serde::{Deserialize, Serialize};
 
 use super::Collector;
-use super::collect::lock;
+use crate::lock::lock;
 
 const RECENT_MAX: usize = 32;
 const SAY_EVERY: Duration = Duration::from_secs(1);

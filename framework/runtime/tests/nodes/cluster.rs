@@ -260,6 +260,27 @@ async fn a_big_value_travels_in_pieces() {
 }
 
 #[actix_rt::test]
+async fn a_key_that_was_stored_without_a_limit_reaches_a_node_that_joins() {
+    let (configs, data, key) = (configs(2), tempfile::tempdir().unwrap(), "k".repeat(70_000));
+    let mut alone = configs[0].clone();
+    alone.members.truncate(1);
+    alone.data = Some(data.path().to_owned());
+    let mut earlier = alone.clone();
+    earlier.limits.key_bytes_max = usize::MAX;
+    let node = start_all(&[earlier]).await.remove(0);
+    node.ask(Note::Count(key.clone())).await.unwrap();
+    node.stop().await;
+
+    alone.members.clone_from(&configs[1].members);
+    let first = start(&alone).await;
+    let second = start(&configs[1]).await;
+    let has_it = async || second.handle().stats().await.shards.table.records == 1;
+    until_async("it has the record", PATIENCE, has_it).await;
+    replicated(&first).await;
+    assert_eq!(second.ask(Note::Count(key)).await.unwrap().as_deref(), Some("2"));
+}
+
+#[actix_rt::test]
 async fn an_app_that_panics_fails_its_command_and_no_node() {
     let nodes = start_all(&configs(3)).await;
     for node in nodes.iter().cycle().take(9) {

@@ -2,7 +2,6 @@
 
 use std::convert::Infallible;
 use std::sync::atomic::Ordering;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use peer_ring_core::app::App;
@@ -14,6 +13,7 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout_at};
 
 use crate::handle::{Handle, HandleState};
+use crate::lock::lock;
 use crate::operating::overview::{NodeOverview, Usage};
 
 const SERVICE: &str = "peer-ring.overview";
@@ -146,10 +146,6 @@ impl HandleState {
         lock(&self.overviews.additions).iter().for_each(|add| add(&mut overview));
         overview
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]
