@@ -171,9 +171,13 @@ fn from_wire(message: wire::Message, limits: &WireLimits) -> Result<Message, Wir
         WireBody::Lacking(wire::Lacking { keys }) => response(Response::Lacking { keys }),
         WireBody::Voted(voted) => response(Response::Voted(Box::new((*voted).try_into()?))),
         WireBody::Forwarded(forwarded) => response(forwarded.try_into()?),
-        WireBody::Alive(wire::Alive { wall_ms, tick }) => {
+        WireBody::Alive(wire::Alive { wall_ms, tick, held_up_ms }) => {
             let wall = (wall_ms != 0).then_some(Wall(wall_ms));
-            response(Response::Alive { wall, tick: (tick != 0).then_some(Instant(tick)) })
+            response(Response::Alive {
+                wall,
+                tick: (tick != 0).then_some(Instant(tick)),
+                held_up_ms,
+            })
         }
         WireBody::Refused(refused) => response(refused.try_into()?),
         WireBody::Leaving(wire::Leaving {}) => Body::Leaving,

@@ -150,7 +150,7 @@ impl Packer {
                 return Err(PackError::Full { bytes: self.large_bytes });
             }
             let notice = answers.filter(|_| self.version.has_notices()).map(|id| {
-                let response = Response::Alive { wall: None, tick: None };
+                let response = Response::Alive { wall: None, tick: None, held_up_ms: 0 };
                 Message { epoch, body: Body::Response { id, response } }
             });
             self.push_large(message, notice.map(|notice| message::to_wire(notice, self.version)));

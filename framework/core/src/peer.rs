@@ -357,12 +357,14 @@ pub enum Response {
     Forwarded(Result<Bytes, Failure>),
     /// To [`Request::Probe`]. To any other request that a client waits for: a large response is in
     /// flight and follows under the same id. The link layer sends that notice itself. With a `tick`, to a change: its
-    /// proposer is reading from the disk.
+    /// proposer is reading from the disk, or moving large records.
     Alive {
         /// The responder's wall clock; `None` if not reported.
         wall: Option<Wall>,
         /// The responder's monotonic clock; `None` if not reported.
         tick: Option<Instant>,
+        /// How long large records may hold up the change, or zero.
+        held_up_ms: u32,
     },
     /// To any request: it was not done, and nothing happened.
     Refused(Refusal),

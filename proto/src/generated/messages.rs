@@ -476,6 +476,9 @@ pub struct Alive {
     /// From protocol 3 on: what the sender's monotonic clock shows, in nanoseconds; never zero.
     #[prost(uint64, tag = "2")]
     pub tick: u64,
+    /// With a tick, to a change: how long large records may hold it up. Earlier releases ignore it.
+    #[prost(uint32, tag = "3")]
+    pub held_up_ms: u32,
 }
 /// To any request: it was not done, and nothing happened.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

@@ -59,9 +59,10 @@ impl From<Response> for WireBody {
                 };
                 Self::Forwarded(wire::Forwarded { outcome: Some(outcome) })
             }
-            Response::Alive { wall, tick } => Self::Alive(wire::Alive {
+            Response::Alive { wall, tick, held_up_ms } => Self::Alive(wire::Alive {
                 wall_ms: wall.map_or(0, |wall| wall.0),
                 tick: tick.map_or(0, |tick| tick.0),
+                held_up_ms,
             }),
             Response::Refused(refusal) => {
                 Self::Refused(wire::Refused { refusal: wire::Refusal::from(refusal).into() })

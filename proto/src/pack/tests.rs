@@ -129,7 +129,7 @@ fn large_messages_take_no_room_from_small_ones_nor_the_other_way_round() {
 fn answers(id: RequestId) -> [Message; 2] {
     let (reply, seen) = (vec![0; 3 << 20].into(), Bytes::new());
     let executed = Response::Executed { reply, seen, vote: Default::default() };
-    [executed, Response::Alive { wall: None, tick: None }]
+    [executed, Response::Alive { wall: None, tick: None, held_up_ms: 0 }]
         .map(|response| Message { epoch: Epoch(1), body: Body::Response { id, response } })
 }
 

@@ -186,8 +186,9 @@ fn response() -> BoxedStrategy<Response> {
             .prop_map(|keys| Response::Lacking { keys }),
         reply().prop_map(|reply| Response::Forwarded(Ok(reply))),
         failure().prop_map(|failure| Response::Forwarded(Err(failure))),
-        (option::of(1..u64::MAX), tick())
-            .prop_map(|(wall, tick)| Response::Alive { wall: wall.map(Wall), tick }),
+        (option::of(1..u64::MAX), tick(), any::<u32>()).prop_map(|(wall, tick, held_up_ms)| {
+            Response::Alive { wall: wall.map(Wall), tick, held_up_ms }
+        }),
         refusal().prop_map(Response::Refused),
     ]
     .boxed()

@@ -180,7 +180,7 @@ fn a_message_without_a_body_is_refused_and_an_unknown_field_is_not() {
     assert_eq!(decode(field(15, b"newer").into(), &WireLimits::default()), Err(missing));
     let newer = [field(12, &field(15, b"newer")), field(15, b"newer")].concat();
     let message = decode(newer.into(), &WireLimits::default()).unwrap();
-    let alive = samples::response(Response::Alive { wall: None, tick: None });
+    let alive = samples::response(Response::Alive { wall: None, tick: None, held_up_ms: 0 });
     let probe = samples::request(Request::Probe);
     assert_eq!(samples::kind(&message), samples::kind(&alive));
     assert_ne!(samples::kind(&message), samples::kind(&probe));

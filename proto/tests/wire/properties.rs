@@ -86,8 +86,8 @@ fn in_words_of(version: WireVersion, mut message: Message) -> Message {
                 plan.need = Need::Exactly(count);
             }
         }
-        Body::Response { response: Response::Alive { wall, tick }, .. } => {
-            (*wall, *tick) = (None, None);
+        Body::Response { response: Response::Alive { wall, tick, held_up_ms }, .. } => {
+            (*wall, *tick, *held_up_ms) = (None, None, 0);
         }
         Body::Response { response: Response::Refused(refusal), .. }
             if [Refusal::UnreadableRecord, Refusal::Panicked].contains(refusal) =>

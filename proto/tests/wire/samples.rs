@@ -239,8 +239,22 @@ pub fn since_version_3() -> Vec<Sample> {
         ("up_to", forward(Plan::read(3, 2))),
         ("until", forward_until(Plan::write(3, 2), TICK, None)),
         ("stamp", forward_until(Plan::write(3, 2), TICK, Some(GIVEN))),
-        ("time", response(Response::Alive { wall: Some(Wall(1_700_000_000_000)), tick: None })),
-        ("tick", response(Response::Alive { wall: Some(Wall(1_700_000_000_000)), tick: TICK })),
+        (
+            "time",
+            response(Response::Alive {
+                wall: Some(Wall(1_700_000_000_000)),
+                tick: None,
+                held_up_ms: 0,
+            }),
+        ),
+        (
+            "tick",
+            response(Response::Alive {
+                wall: Some(Wall(1_700_000_000_000)),
+                tick: TICK,
+                held_up_ms: 0,
+            }),
+        ),
         ("unreadable_record", refused(Refusal::UnreadableRecord)),
         ("panicked", refused(Refusal::Panicked)),
         ("unreadable_record", failed(Failure::UnreadableRecord)),
@@ -286,7 +300,7 @@ fn responses() -> Vec<Sample> {
         ("nothing", response(Response::Lacking { keys: vec![] })),
         ("reply", forwarded(Ok("done".into()))),
         ("empty_reply", forwarded(Ok(Bytes::new()))),
-        ("alive", response(Response::Alive { wall: None, tick: None })),
+        ("alive", response(Response::Alive { wall: None, tick: None, held_up_ms: 0 })),
         ("not_owner", refused(Refusal::NotOwner)),
         ("wrong_epoch", refused(Refusal::WrongEpoch)),
         ("not_primary", refused(Refusal::NotPrimary)),

@@ -1,10 +1,13 @@
-//! One of three nodes is isolated, paused, or cut off from one other node: changes go on through the rest.
+//! A node is isolated, paused, cut off from one other node, or busy with a large value: changes go on.
 
 use std::time::Duration;
 
+use peer_ring_core::key::Key;
 use peer_ring_kv_core::change::{Change, Edit};
 use peer_ring_kv_core::{Action, Command, Kv, Reply};
 use peer_ring_sim::Simulation;
+use peer_ring_sim::faults::{Fault, Scope, Slow};
+use peer_ring_sim::world::{NodeIndex, World};
 
 const WAIT_MAX: Duration = Duration::from_millis(500);
 const KEYS: usize = 8;
@@ -62,4 +65,29 @@ fn changes_go_on_while_a_node_is_paused() {
 fn changes_go_on_through_all_nodes_while_two_are_cut_off_from_each_other() {
     goes_on(&["n1", "n2", "n3"], |sim| sim.partition(&["n1"], &["n2"]));
     goes_on(&["n1", "n2", "n3"], |sim| sim.cut("n1", "n2"));
+}
+
+#[test]
+fn nobody_outbids_a_primary_that_sends_a_large_value_for_a_small_change() {
+    let mut sim = Simulation::new(0).nodes(4).app(Kv::default()).start();
+    let append = |suffix: Vec<u8>| {
+        let change = Change::new(Edit::Append { suffix: suffix.into(), expires: None }).into();
+        let action = Action::Change { key: "log".into(), change };
+        Command { namespace: Default::default(), quorum: Default::default(), action }
+    };
+    sim.ask("n1", append(vec![0; 2 << 20])).unwrap();
+    for scope in (0..4).map(|node| Scope::From(NodeIndex(node))) {
+        sim.inject(Fault::Slow(Slow { scope, bytes_per_second: 8 << 20, queue_bytes: u64::MAX }));
+    }
+    let ballots = |world: &World| {
+        let replicas = world.nodes().filter_map(|node| world.replica_at(node, Key::from("log")));
+        replicas.map(|it| it.registers().promised(3)).max().unwrap()
+    };
+    let before = ballots(sim.world());
+    assert_ne!(before, Default::default());
+    for node in ["n1", "n2", "n3", "n4"] {
+        sim.run_for(Duration::from_secs(5));
+        sim.ask(node, append(vec![1])).unwrap_or_else(|failure| panic!("{node}: {failure}"));
+        assert_eq!(ballots(sim.world()), before, "{node}");
+    }
 }

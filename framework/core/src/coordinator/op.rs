@@ -14,8 +14,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use smallvec::SmallVec;
 pub use stage::{
-    Again, Forward, Parked, Read, Relay, Repair, ReplicaAnswer, Replicate, Resend, Stage, Stale,
-    Write,
+    Again, Forward, Parked, Read, Relay, Repair, ReplicaAnswer, Replicate, Stage, Stale, Write,
 };
 
 use crate::actor::Instant;

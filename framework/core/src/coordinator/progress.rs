@@ -58,8 +58,10 @@ impl Coordinator {
             return self.tell_proposers(now, proposers::In::Answer { from, id, response });
         }
         match response {
-            // The proposer is reading its disk. `hear` has noted that, and the deadline stays.
-            Response::Alive { tick: Some(_), .. } => return,
+            // The proposer is at work. `hear` has noted that, and the deadline stays.
+            Response::Alive { tick: Some(_), held_up_ms, .. } => {
+                return self.held_up(now, (from, id), held_up_ms, out);
+            }
             Response::Alive { .. } => return self.answer_comes(now, from, id, out),
             _ => {}
         }

@@ -170,7 +170,8 @@ impl Proposer {
         self.taken.iter().map(|it| &it.waiting).chain(&self.queue).map(|it| it.id)
     }
 
-    pub fn enqueue(&mut self, waiting: Waiting) {
+    pub fn enqueue(&mut self, waiting: Waiting, cx: &mut Context<'_>) {
+        self.round.iter().for_each(|round| round.hold_up(waiting.id, cx));
         self.queue.push_back(waiting);
     }
 

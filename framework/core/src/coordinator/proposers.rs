@@ -1,6 +1,7 @@
 //! The proposers of one shard, and the requests that they wait for.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use ahash::AHashMap;
 use smallvec::SmallVec;
@@ -86,6 +87,8 @@ pub(super) enum Out {
         tally: Tally,
         has_writes: bool,
     },
+    /// A command waits for a round that moves large records, which may take so long.
+    HeldUp { id: RequestId, span: Duration },
     /// The proposer is done with a command.
     Ended { id: RequestId, outcome: Outcome, was_proposed: bool },
 }
@@ -231,7 +234,7 @@ impl Actor for Proposers {
                     Proposer::new(self.seat, register, ring, self.long_replies.remove(&register))
                 };
                 self.proposers.entry(register).or_insert_with(new);
-                self.with(now, register, out, |proposer, _| proposer.enqueue(waiting));
+                self.with(now, register, out, |proposer, cx| proposer.enqueue(waiting, cx));
             }
             In::Forget(register, id) => self.with(now, register, out, |it, _| it.forget(id)),
             In::Answer { from, id, response } => {

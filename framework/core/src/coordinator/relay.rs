@@ -18,7 +18,7 @@ use smallvec::SmallVec;
 use crate::actor::{Instant, Now, Outbox, earliest};
 use crate::change::{BULKY_BYTES, Relayed, transfer_time};
 use crate::coordinator::change::Late;
-use crate::coordinator::op::{Again, Client, Op, Relay, Resend, Stage, is_about_the_ring};
+use crate::coordinator::op::{Again, Client, Op, Relay, Stage, is_about_the_ring};
 use crate::coordinator::{Coordinator, Out, Verdict};
 use crate::failure::Failure;
 use crate::id::{PartitionId, RequestId, Seat};
@@ -33,9 +33,14 @@ const AVOIDED_FOR: Duration = Duration::from_secs(2);
 const UNREADY_PAUSE_MAX: Duration = Duration::from_millis(80);
 /// The round trips until a new proposer answers: its own, a prepare, the first batch, a check and the command's batch.
 const TAKEOVER_ROUND_TRIPS: u32 = 5;
-/// How many changes go to one busy owner for a third or later time, within a pause between copies. More would add to
-/// the queue of an owner that is overloaded.
-const FURTHER_COPIES_MAX: u8 = 32;
+/// The shortest wait for an owner, whatever the settings. Without one, its timer would be due again at once.
+const PATIENCE_MIN: Duration = Duration::from_micros(100);
+/// Copies of changes are paced, so that they do not swamp an overloaded owner or link. Each takes at least this time.
+const COPY_SHARE_MIN: Duration = Duration::from_millis(2);
+/// A larger copy takes so many times as long as its transfer.
+const COPY_SHARE_TIMES: u64 = 8;
+/// How far a burst of copies may run ahead of that pace.
+const COPIES_AHEAD_MAX: Duration = Duration::from_millis(64);
 
 /// When the owners that changes were handed to last answered anything.
 pub(super) struct Contacts(AHashMap<Seat, Contact>);
@@ -46,19 +51,19 @@ struct Contact {
     avoided_until: Instant,
     /// The partition of the last bulky change handed to it, and until when that may hold up others.
     bulky: Option<(PartitionId, Instant)>,
-    /// How many further copies it may get, and until when.
-    copies: (u8, Instant),
+    /// The end of the shares of the copies that it was sent.
+    copied_until: Instant,
 }
 
 impl Contact {
-    /// Whether it may get a further copy, which is then counted. A new count lasts `until`.
-    fn takes_copy(&mut self, now: Now, until: Instant) -> bool {
-        if self.copies.1 <= now.tick {
-            self.copies = (FURTHER_COPIES_MAX, until);
+    /// Whether it may be sent a copy of so many `bytes`, which then takes its share.
+    fn takes_copy(&mut self, now: Now, bytes: u64) -> bool {
+        let has_room = self.copied_until < now.tick + COPIES_AHEAD_MAX;
+        if has_room {
+            let share = transfer_time(COPY_SHARE_TIMES * bytes).max(COPY_SHARE_MIN);
+            self.copied_until = self.copied_until.max(now.tick) + share;
         }
-        let left = self.copies.0.checked_sub(1);
-        self.copies.0 = left.unwrap_or(0);
-        left.is_some()
+        has_room
     }
 }
 
@@ -194,8 +199,8 @@ impl Coordinator {
         let for_disk =
             if op.is_relayed() { Duration::ZERO } else { self.proposers.patience.for_disk };
         let patience = self.hedge_after_max(&op, 2 * TAKEOVER_ROUND_TRIPS) / 2 + for_disk;
-        let again = Resend { at: now.tick + patience * 2, detours, is_first: true };
-        let again = (bytes < BULKY_BYTES).then_some(again);
+        let patience = patience.max(PATIENCE_MIN);
+        let again = (bytes < BULKY_BYTES).then(|| (now.tick + patience * 2, detours));
         let patience = patience * waits + transfer_time(2 * bytes);
         op.enter(Stage::Relay(Relay { to, patience, again }));
         op.goes_on_at = Some(now.tick + patience);
@@ -242,9 +247,11 @@ impl Coordinator {
         let silent_at =
             (contact.heard_at + relay.patience).max(held_up.map_or(now.tick, |(_, until)| until));
         if silent_at > now.tick {
-            let again = relay.again.map(|again| self.resend(now, id, op, (relay, again), out));
-            op.enter(Stage::Relay(Relay { again, ..relay }));
-            op.goes_on_at = earliest([Some(silent_at), again.map(|it| it.at)]);
+            let again_at = relay.again.map(|(at, detours)| match at <= now.tick {
+                true => self.relay_again(now, id, op, (relay, detours), out),
+                false => at,
+            });
+            op.goes_on_at = earliest([Some(silent_at), again_at]);
             return Verdict::Wait;
         }
         contact.avoided_until = now.tick + AVOIDED_FOR;
@@ -265,28 +272,59 @@ impl Coordinator {
         Verdict::Wait
     }
 
-    /// Sends a change again to an owner that is busy, if that is due, since each request or answer may have been lost.
-    /// An owner that is still at it ignores the copy. Returns when the next one is due.
-    fn resend(
+    /// Sends a change again to an owner that is busy, since each request or answer may have been lost. An owner that is
+    /// still at it ignores the copy. Returns when the next one is due.
+    fn relay_again(
         &mut self,
         now: Now,
         id: RequestId,
         op: &mut Op,
-        (relay, again): (Relay, Resend),
+        (relay, detours): (Relay, u8),
         out: &mut Outbox<Out>,
-    ) -> Resend {
-        if again.at > now.tick {
-            return again;
-        }
-        let (to, at) = (op.seat(relay.to), now.tick + relay.patience / 2);
-        if again.is_first || self.contacts.of(to).takes_copy(now, at) {
+    ) -> Instant {
+        let (to, next_at) = (op.seat(relay.to), now.tick + relay.patience / 2);
+        if self.contacts.of(to).takes_copy(now, op.command.len() as u64) {
             op.note_late(relay.to, id);
             op.count_late_requests(relay.to, 1);
-            let relayed = Relayed { ticket: op.ticket(), detours: again.detours };
+            let relayed = Relayed { ticket: op.ticket(), detours };
             let request = self.forward_request(now, op, relay.to, None, Some(relayed));
             out.push(Out::Send { to, id, request });
         }
-        Resend { at, is_first: false, ..again }
+        op.enter(Stage::Relay(Relay { again: Some((next_at, detours)), ..relay }));
+        next_at
+    }
+
+    /// Tells the peer that waits for the change `id`, if any, that large records hold it up for `span`.
+    pub(super) fn say_held_up(
+        &self,
+        now: Now,
+        id: RequestId,
+        span: Duration,
+        out: &mut Outbox<Out>,
+    ) {
+        if let Some(Client::Peer(to, id)) = self.ops.get(&id).map(|op| op.client) {
+            let held_up_ms = u32::try_from(span.as_millis()).unwrap_or(u32::MAX);
+            let response = Response::Alive { wall: None, tick: Some(now.tick), held_up_ms };
+            out.push(Out::Respond { to, id, response });
+        }
+    }
+
+    /// Waits for an owner which says that large records hold up the change `id`. A rival would move them again.
+    pub(super) fn held_up(
+        &mut self,
+        now: Now,
+        (from, id): (Seat, RequestId),
+        span_ms: u32,
+        out: &mut Outbox<Out>,
+    ) {
+        let span = Duration::from_millis(span_ms.into());
+        let Some(op) = self.ops.get_mut(&id).filter(|_| !span.is_zero()) else { return };
+        if let Stage::Relay(relay) = op.stage
+            && op.seat(relay.to) == from
+        {
+            op.goes_on_at = op.goes_on_at.max(Some(now.tick + span + relay.patience));
+            self.say_held_up(now, id, span, out);
+        }
     }
 
     /// Tells the peers whose changes wait for the proposer's task `id` that it makes progress.
@@ -297,7 +335,7 @@ impl Coordinator {
                 && !told.contains(&to)
             {
                 told.push(to);
-                let response = Response::Alive { wall: None, tick: Some(now.tick) };
+                let response = Response::Alive { wall: None, tick: Some(now.tick), held_up_ms: 0 };
                 out.push(Out::Respond { to, id, response });
             }
         }

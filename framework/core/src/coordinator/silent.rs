@@ -50,7 +50,7 @@ impl Coordinator {
             read.late_at = read.late_at.map(|at| at.max(late_at));
         }
         if let Client::Peer(to, id) = op.client {
-            let response = Response::Alive { wall: None, tick: None };
+            let response = Response::Alive { wall: None, tick: None, held_up_ms: 0 };
             out.push(Out::Respond { to, id, response });
         }
     }

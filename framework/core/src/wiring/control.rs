@@ -227,14 +227,14 @@ impl Control {
                     Request::Probe => {
                         // Otherwise many sidecars on one host would outvote the members' clocks.
                         let wall = Some(now.wall).filter(|_| !self.reconfigurator.is_sidecar());
-                        Response::Alive { wall, tick: Some(now.tick) }
+                        Response::Alive { wall, tick: Some(now.tick), held_up_ms: 0 }
                     }
                     _ => Response::Refused(Refusal::NotReady),
                 };
                 let message = self.message(Body::Response { id, response });
                 out.push(ControlOut::Send { to: from, message });
             }
-            Body::Response { id, response: Response::Alive { wall, tick } } => {
+            Body::Response { id, response: Response::Alive { wall, tick, .. } } => {
                 self.tell_membership(now, membership::In::ProbeAnswered { from, id, wall, tick });
             }
             Body::Response { .. } => {}

@@ -50,7 +50,10 @@ fn request(id: RequestId, request: Request) -> Message {
 pub(super) fn response(id: RequestId) -> Message {
     Message {
         epoch: Epoch(1),
-        body: Body::Response { id, response: Response::Alive { wall: None, tick: None } },
+        body: Body::Response {
+            id,
+            response: Response::Alive { wall: None, tick: None, held_up_ms: 0 },
+        },
     }
 }
 

@@ -44,15 +44,8 @@ pub struct Relay {
     pub to: u8,
     /// How long that owner may be silent.
     pub patience: Duration,
-    /// How it is sent again if that owner only answers other requests.
-    pub again: Option<Resend>,
-}
-
-#[derive(Clone, Copy, Debug)]
-pub struct Resend {
-    pub at: Instant,
-    pub detours: u8,
-    pub is_first: bool,
+    /// When it is next sent again if that owner only answers other requests, and with which detours.
+    pub again: Option<(Instant, u8)>,
 }
 
 #[derive(Clone, Debug)]

@@ -25,6 +25,8 @@ const ASK_AGAIN_AFTER: Duration = Duration::from_millis(250);
 /// A bulky request is sent again only each so many times. It may wait behind others like it, and a copy
 /// would add to that queue.
 const BULKY_AGAIN_EVERY: u32 = 8;
+/// From this size on, a round may outlast the patience of the nodes that have handed over its commands.
+const HOLDS_UP_FROM_BYTES: u64 = 256 << 10;
 
 pub(super) struct Round {
     pub id: RequestId,
@@ -43,6 +45,8 @@ pub(super) struct Round {
     is_out_of_memory: bool,
     /// The size of the last decided batch, if that is bulky. A proposal may carry it too.
     bulky_before: u64,
+    /// Until when its records may be on their way, if they are large.
+    holds_up_until: Option<Instant>,
 }
 
 impl Round {
@@ -51,6 +55,13 @@ impl Round {
         let mut tally = self.tally;
         self.not_ready.iter().for_each(|index| _ = tally.fail(index));
         tally
+    }
+
+    /// Has the sender of `command` told how long this round may take, if that is long.
+    pub fn hold_up(&self, command: RequestId, cx: &mut Context<'_>) {
+        if let Some(until) = self.holds_up_until.filter(|until| *until > cx.now.tick) {
+            cx.out.push(Out::HeldUp { id: command, span: until.since(cx.now.tick) });
+        }
     }
 
     fn bytes(&self) -> u64 {
@@ -65,7 +76,20 @@ impl Round {
 impl Proposer {
     pub(super) fn begin_round(&mut self, phase: Phase, cx: &mut Context<'_>) {
         self.open(phase, cx);
+        self.announce_if_large(cx);
         self.send(self.quorums.all(), cx);
+    }
+
+    /// The notices go first, since the records may fill the links. All other acceptors get them over one uplink.
+    fn announce_if_large(&mut self, cx: &mut Context<'_>) {
+        let Some(round) = self.round.as_mut().filter(|it| it.bytes() >= HOLDS_UP_FROM_BYTES) else {
+            return;
+        };
+        let others = self.replicas.len() as u64 - 1;
+        round.holds_up_until = Some(cx.now.tick + transfer_time(others * round.bytes()));
+        for command in self.commands() {
+            self.round.iter().for_each(|round| round.hold_up(command, cx));
+        }
     }
 
     pub(super) fn begin_task(&mut self, phase: Phase, task: Task, cx: &mut Context<'_>) {
@@ -94,6 +118,7 @@ impl Proposer {
             unreached: Replicas::default(),
             is_out_of_memory: false,
             bulky_before: last.filter(|bytes| *bytes >= BULKY_BYTES).unwrap_or(0),
+            holds_up_until: None,
         });
         self.wait_longer(cx);
         id

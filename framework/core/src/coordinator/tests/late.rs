@@ -24,12 +24,15 @@ impl World {
     fn with_busy_primary(changes: u64) -> Self {
         let mut world = Self::at(3);
         (0..changes).for_each(|_| world.ask(Plan::change(3), &set("k", 1)));
-        for _ in 0..8 {
-            let (from, response) = (world.owner(0), Response::Forwarded(Ok(Bytes::new())));
-            world.tell(In::Answer { from, id: RequestId(0), response });
-            world.pass(millis(100));
-        }
+        (0..8).for_each(|_| world.pass_busy(100));
         world
+    }
+
+    /// The primary answers another request, and time passes.
+    fn pass_busy(&mut self, ms: u64) {
+        let (from, response) = (self.owner(0), Response::Forwarded(Ok(Bytes::new())));
+        self.tell(In::Answer { from, id: RequestId(0), response });
+        self.pass(millis(ms));
     }
 
     /// The owner `index` finds no quorum for the change.
@@ -88,8 +91,64 @@ fn a_primary_that_answers_only_other_requests_gets_the_change_again_and_again() 
 }
 
 #[test]
-fn an_overloaded_primary_gets_each_change_twice_and_few_copies_more() {
-    assert_eq!(World::with_busy_primary(500).asked(), [0; 2 * 500 + 5 * 32]);
+fn copies_keep_their_pace_and_their_detours() {
+    let (mut world, mut times) = (World::at(3), Vec::new());
+    world.ask(Plan::change(3), &set("k", 1));
+    for ms in 1..=400 {
+        world.pass_busy(1);
+        times.resize(world.sent.len() - 1, ms);
+    }
+    assert_eq!(times, [250, 313, 376]);
+    let Request::Forward { change: Some(relayed), .. } = world.last_to(0).1 else { panic!() };
+    assert_eq!(relayed.detours, crate::change::Relayed::DETOURS_MAX);
+}
+
+#[test]
+fn an_overloaded_primary_gets_few_copies() {
+    assert_eq!(World::with_busy_primary(500).asked(), [0; 500 + 6 * 32]);
+}
+
+#[test]
+fn it_gets_fewer_of_large_changes_and_none_of_bulky_ones() {
+    for (bytes, copies) in [(100_000, 3), (1 << 20, 0)] {
+        let mut world = World::at(3);
+        (0..5).for_each(|_| world.ask(Plan::change(3), &set(&"k".repeat(bytes), 1)));
+        (0..8).for_each(|_| world.pass_busy(100));
+        assert_eq!(world.asked(), vec![0; 5 + copies], "{bytes}");
+    }
+}
+
+#[test]
+fn a_busy_primary_may_run_a_change_until_it_has_denied_each_copy() {
+    for (denials, may_have_happened) in [(6, true), (7, false)] {
+        let mut world = World::with_busy_primary(1);
+        (0..denials).for_each(|_| world.fail_at(0, false));
+        (1..3).for_each(|index| world.fail_at(index, false));
+        assert_eq!(world.reply(), Some(&not_met(1, may_have_happened)), "{denials}");
+    }
+}
+
+#[test]
+fn only_the_owner_that_has_a_change_lengthens_the_wait_for_it() {
+    for (owner, wait_ms) in [(0, 425), (1, 125)] {
+        let mut world = World::at(3);
+        world.ask(Plan::change(3), &set("k", 1));
+        let response = Response::Alive { wall: None, tick: Some(world.now.tick), held_up_ms: 300 };
+        world.tell(In::Answer { from: world.owner(owner), id: world.sent[0].1, response });
+        (1..wait_ms).for_each(|_| world.pass(millis(1)));
+        assert_eq!(world.asked(), [0]);
+        world.pass(millis(1));
+        assert_eq!(world.asked(), [0, 1]);
+    }
+}
+
+#[test]
+fn a_node_without_any_patience_goes_on_waiting_for_the_last_owner() {
+    let mut world =
+        World::with(3, Settings { hedge_after_max: Duration::ZERO, ..Settings::default() });
+    world.ask(Plan::change(3), &set("k", 1));
+    (0..10).for_each(|_| world.pass(millis(1)));
+    assert_eq!((world.asked(), world.reply()), (vec![0, 1, 2], None));
 }
 
 #[test]

@@ -143,7 +143,7 @@ fn an_answer_to_something_else_is_no_acknowledgement() {
     let mut world = World::primary();
     world.ask(Plan::primary(3, 2), &add());
     world.has_led(vec![entry("k", 1, 10)]);
-    world.answer(1, Response::Alive { wall: None, tick: None });
+    world.answer(1, Response::Alive { wall: None, tick: None, held_up_ms: 0 });
     world.answer(1, Response::Applied);
     assert_eq!(world.reply(), Some(&Ok(Some(1))));
 }

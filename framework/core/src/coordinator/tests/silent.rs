@@ -163,7 +163,7 @@ fn a_write_is_not_forwarded_to_who_may_be_silent_while_another_owner_learns_the_
 }
 
 /// A link's notice that a large response is in transit.
-const ON_ITS_WAY: Response = Response::Alive { wall: None, tick: None };
+const ON_ITS_WAY: Response = Response::Alive { wall: None, tick: None, held_up_ms: 0 };
 
 #[test]
 fn a_read_waits_for_a_large_answer_for_as_long_as_that_is_on_its_way() {

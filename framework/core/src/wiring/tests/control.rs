@@ -110,7 +110,7 @@ fn a_peers_health_is_pushed_when_it_changes() {
     assert_eq!(world.pushed().unwrap().health.state(seat("b")), PeerState::Alive);
     world.tell(from_b(Body::Response {
         id: RequestId(255),
-        response: Response::Alive { wall: None, tick: None },
+        response: Response::Alive { wall: None, tick: None, held_up_ms: 0 },
     }));
     assert!(world.pushed().is_none());
     world.tell(from_b(Body::Leaving));
@@ -124,7 +124,7 @@ fn a_probe_is_answered_whatever_the_ring() {
     let [ControlOut::Send { to, message }] = &world.said[..] else { panic!() };
     assert_eq!(*to, seat("b"));
     let wall = Some(Wall(0));
-    let response = Response::Alive { wall, tick: Some(Instant(0)) };
+    let response = Response::Alive { wall, tick: Some(Instant(0)), held_up_ms: 0 };
     let body = Body::Response { id: RequestId(3), response };
     assert_eq!(message.body, body);
 }
