@@ -25,6 +25,7 @@ pub mod reach;
 mod released;
 pub mod requests;
 pub mod ring;
+mod secret;
 pub mod section;
 pub mod sections;
 pub mod security;

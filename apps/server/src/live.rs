@@ -198,7 +198,19 @@ fn merge(in_force: &Loaded, wanted: &Loaded) -> anyhow::Result<(Loaded, Vec<Chan
     let mut applied = reloaded(&in_force.config);
     // A list of members that comes or goes is another source of discovery.
     applied.retain(|path| {
-        let both = whole.pointer_mut(&pointer(path)).zip(new.pointer(&pointer(path)));
+        // An app's block may leave out a field that is not set.
+        let is_of_app = |it: &str| path.strip_prefix(it).is_some_and(|it| it.starts_with('.'));
+        let place = pointer(path);
+        if let Some((outer, name)) = place.rsplit_once('/')
+            && wanted.config.sections.names().any(is_of_app)
+            && let Some(Value::Object(old)) = whole.pointer_mut(outer)
+            && let Some(Value::Object(new)) = new.pointer(outer)
+        {
+            old.remove(name);
+            old.extend(new.get(name).map(|it| (name.to_owned(), it.clone())));
+            return true;
+        }
+        let both = whole.pointer_mut(&place).zip(new.pointer(&place));
         both.map(|(old, new)| old.clone_from(new)).is_some()
     });
     let (old_shown, new_shown) = (shown(&in_force.config), shown(&wanted.config));

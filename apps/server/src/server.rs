@@ -170,9 +170,7 @@ impl Server {
             self.mistakes.push(format!("the configuration has a block {name} already"));
         } else {
             self.defaults.sections.set(S::default());
-            let unknown = Sections::unknown_paths::<S>();
-            self.mistakes
-                .extend(unknown.map(|path| format!("the block {name} has no field {path}")));
+            self.mistakes.extend(Sections::mistakes_of::<S>());
         }
         self
     }

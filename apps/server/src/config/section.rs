@@ -11,6 +11,7 @@ use super::problem::ConfigProblem;
 ///
 /// The block is read like the others. A variable such as `PEER_RING_SHOP_CART_TTL_MS` overrides a field, and an unknown
 /// field is an error. A field whose name ends in `_ms` also takes `2s`, and one with `bytes` in its name takes `64MiB`.
+/// It must serialise each field that is set, since variables and reloads go by that.
 ///
 /// ```
 /// use peer_ring_server::{Problems, Section};
@@ -43,8 +44,9 @@ pub trait Section: Default + Serialize + DeserializeOwned + Send + Sync + 'stati
     /// [`AppHandle::settings`](crate::AppHandle::settings). The others need a restart.
     const RELOADED: &'static [&'static str] = &[];
 
-    /// The dotted paths of the fields that `--print-config`, `config show` and the log hide. A list or a map with such
-    /// a field, as in `accounts.password`, is hidden as a whole.
+    /// The dotted paths of the fields that `--print-config`, `config show` and the log hide. They have serde's names,
+    /// and leave out the keys of maps: `accounts.pin` also means `accounts.ann.pin`. A list on the path is hidden as a
+    /// whole.
     const SECRETS: &'static [&'static str] = &[];
 
     /// Reports what is wrong. A node does not start with a problem, and a reload with one changes nothing.

@@ -9,6 +9,7 @@ use serde_json::{Map, Value};
 
 use super::discovery::HIDDEN;
 use super::problem::ConfigProblem;
+use super::secret;
 use super::section::{Problems, Section};
 use super::yaml::{self, YamlError};
 
@@ -20,8 +21,8 @@ trait ErasedSection: Any + Send + Sync {
     fn tree(&self) -> serde_json::Result<Value>;
     fn with_tree(&self, tree: Value) -> serde_json::Result<Arc<dyn ErasedSection>>;
     fn with_text(&self, file: &str) -> Result<Arc<dyn ErasedSection>, YamlError>;
-    fn reloaded(&self) -> Vec<&'static str>;
-    fn secrets(&self) -> Vec<&'static str>;
+    fn reloaded(&self) -> &'static [&'static str];
+    fn secrets(&self) -> &'static [&'static str];
     fn report(&self, problems: &mut Problems);
 }
 
@@ -39,17 +40,12 @@ impl<S: Section> ErasedSection for S {
         Ok(Arc::new(blocks.remove(S::NAME).unwrap_or_default()))
     }
 
-    fn reloaded(&self) -> Vec<&'static str> {
-        S::RELOADED.to_vec()
+    fn reloaded(&self) -> &'static [&'static str] {
+        S::RELOADED
     }
 
-    /// Each path ends at the first list, map or other value whose inner names are not fixed.
-    fn secrets(&self) -> Vec<&'static str> {
-        let hidden = |path: &'static str| {
-            let mut outer = path.match_indices('.').map(|(at, _)| &path[..at]);
-            outer.find(|it| !is_unknown_field::<S>(&format!("{it}.?"))).unwrap_or(path)
-        };
-        S::SECRETS.iter().copied().map(hidden).collect()
+    fn secrets(&self) -> &'static [&'static str] {
+        S::SECRETS
     }
 
     fn report(&self, problems: &mut Problems) {
@@ -105,27 +101,50 @@ impl Sections {
 
     /// The dotted paths of all that a reload applies.
     pub fn reloaded(&self) -> impl Iterator<Item = String> {
-        self.paths(ErasedSection::reloaded)
+        let each = self.0.iter();
+        each.flat_map(|(name, it)| it.reloaded().iter().map(move |path| format!("{name}.{path}")))
     }
 
     /// Replaces each secret that is set, in the tree of a whole configuration.
     pub fn hide_secrets(&self, whole: &mut Value) {
-        for path in self.paths(ErasedSection::secrets) {
-            if let Some(secret) = whole.pointer_mut(&pointer(&path)).filter(|it| !it.is_null()) {
-                *secret = HIDDEN.into();
-            }
+        self.visit_secrets(whole, &mut |_, secret| *secret = HIDDEN.into());
+    }
+
+    fn visit_secrets(&self, whole: &mut Value, visit: &mut dyn FnMut(&str, &mut Value)) {
+        for (name, section) in &self.0 {
+            let Some(block) = whole.get_mut(name) else { continue };
+            section.secrets().iter().for_each(|path| secret::visit(block, name, path, visit));
         }
     }
 
-    /// Whether `field`, a dotted path that may have indices, is a secret or lies within one.
-    pub fn is_secret(&self, field: &str) -> bool {
-        let field = format!("{}.", field.replace('[', "."));
-        self.paths(ErasedSection::secrets).any(|path| field.starts_with(&format!("{path}.")))
+    /// Whether `error` may quote a secret.
+    pub fn is_about_a_secret(&self, error: &YamlError) -> bool {
+        let (name, field) = error.field.split_once('.').unwrap_or((&error.field, ""));
+        let secrets = self.0.get(name).map(|it| it.secrets()).unwrap_or_default();
+        secrets.iter().any(|path| secret::may_be_quoted(path, field, &error.problem))
     }
 
-    /// The paths in `RELOADED` and `SECRETS` of `S` that are no field of it.
-    pub fn unknown_paths<S: Section>() -> impl Iterator<Item = &'static str> {
-        S::RELOADED.iter().chain(S::SECRETS).copied().filter(|path| is_unknown_field::<S>(path))
+    /// What is wrong with the paths in `RELOADED` and `SECRETS` of `S`.
+    pub fn mistakes_of<S: Section>() -> impl Iterator<Item = String> {
+        // Its default does not show all fields, but the parser knows them.
+        let with = |path: &str, value: Value| {
+            let nest = |inner: Value, name: &str| Value::from_iter([(name, inner)]);
+            S::default().with_text(&nest(path.rsplit('.').fold(value, nest), S::NAME).to_string())
+        };
+        let is_unknown = move |path: &&&str| {
+            with(path, Value::Null).is_err_and(|it| it.problem.contains("unknown field"))
+        };
+        // Variables and reloads pass a block through its tree.
+        let is_dropped = move |path: &&&str| {
+            let tree = with(path, "a probe".into()).ok().and_then(|it| it.tree().ok());
+            tree.is_some() && tree == S::default().tree().ok()
+        };
+        let unknown = S::RELOADED.iter().chain(S::SECRETS).filter(is_unknown);
+        let dropped = S::SECRETS.iter().filter(is_dropped);
+        let unknown = unknown.map(|path| format!("the block {} has no field {path}", S::NAME));
+        unknown.chain(
+            dropped.map(|path| format!("the block {} does not serialise a field {path}", S::NAME)),
+        )
     }
 
     /// Whether `text` names a block that has secrets.
@@ -142,31 +161,12 @@ impl Sections {
             found = problems.found;
             found.extend(section.tree().err().map(|error| ConfigProblem::new(*name, error)));
         }
-        let whole = Value::Object(self.tree());
-        let is_hidden =
-            |path: &String| whole.pointer(&pointer(path)).is_some_and(|it| it == HIDDEN);
         let advice = "is a placeholder: add --with-secrets to --print-config to show secrets";
-        let hidden = self.paths(ErasedSection::secrets).filter(is_hidden);
-        found.extend(hidden.map(|path| ConfigProblem::new(path, advice)));
+        self.visit_secrets(&mut Value::Object(self.tree()), &mut |field, secret| {
+            found.extend((secret == HIDDEN).then(|| ConfigProblem::new(field, advice)));
+        });
         found
     }
-
-    fn paths(
-        &self,
-        of: fn(&dyn ErasedSection) -> Vec<&'static str>,
-    ) -> impl Iterator<Item = String> {
-        let each = self.0.iter();
-        each.flat_map(move |(name, it)| {
-            of(&**it).into_iter().map(move |path| format!("{name}.{path}"))
-        })
-    }
-}
-
-/// Whether a struct in `S` refuses the dotted `path`. The default of `S` does not show all fields, but the parser knows them.
-fn is_unknown_field<S: Section>(path: &str) -> bool {
-    let nest = |inner: Value, name: &str| Value::from_iter([(name, inner)]);
-    let file = nest(path.rsplit('.').fold(Value::Null, nest), S::NAME).to_string();
-    S::default().with_text(&file).is_err_and(|it| it.problem.contains("unknown field"))
 }
 
 /// A dotted path as a JSON pointer.

@@ -62,7 +62,8 @@ pub fn parse(defaults: &NodeConfig, text: &str) -> Result<NodeConfig, YamlError>
     parse().map_err(|error: YamlError| match may_be_shown(defaults, text) {
         true => error,
         false
-            if defaults.sections.is_secret(&error.field) && !error.problem.starts_with(IS_TEXT) =>
+            if defaults.sections.is_about_a_secret(&error)
+                && !error.problem.starts_with(IS_TEXT) =>
         {
             let problem = "is wrong; a secret is not shown".to_owned();
             YamlError { snippet: String::new(), problem, ..error }

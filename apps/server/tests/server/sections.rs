@@ -1,5 +1,7 @@
 //! An app's block of the configuration.
 
+use std::collections::BTreeMap;
+
 use peer_ring_server::{Problems, Section};
 use peer_ring_testkit::PATIENCE;
 use serde::{Deserialize, Serialize};
@@ -136,33 +138,95 @@ fn a_secret_in_a_list_or_of_the_wrong_type_is_not_shown() {
     assert!(shown.contains("bank.branches") && !shown.contains("987654321"), "{shown}");
 }
 
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+struct Account {
+    user: String,
+    pin: Option<u32>,
+    pin_tries: u32,
+}
+
 #[test]
-fn a_secret_in_the_entries_of_a_map_hides_the_map_and_one_in_a_block_only_itself() {
-    #[derive(Default, Serialize, Deserialize)]
-    #[serde(default)]
-    struct Account {
-        user: String,
-        pin: u32,
-    }
+fn a_secret_is_hidden_in_each_entry_of_a_map_and_nothing_else_is() {
     #[derive(Default, Serialize, Deserialize)]
     #[serde(default)]
     struct Mail {
-        accounts: std::collections::BTreeMap<String, Account>,
-        main: Option<Account>,
+        accounts: BTreeMap<String, Account>,
+        main: Account,
     }
     impl Section for Mail {
         const NAME: &'static str = "mail";
-        const SECRETS: &'static [&'static str] = &["accounts.pin", "main.pin"];
+        const SECRETS: &'static [&'static str] = &["accounts.pin"];
     }
     let (place, server) = (Place::new(), server().section::<Mail>());
     let (_, said) = place.refusal(server.clone(), "mail: {accounts: {ann: {pin: a-secret}}}");
     assert!(said.contains("pin: is wrong") && !said.contains("-secret"), "{said}");
-    let block =
-        "mail: {accounts: {ann: {pin: 987654321}}, main: {user: postmaster, pin: 987654321}}";
+    let (_, said) = place.refusal(server.clone(), "mail: {accounts: {ann: {pin_tries: many}}}");
+    assert!(said.contains("\"many\" is not a whole number"), "{said}");
+    let block = "mail: {accounts: {ann: {user: a, pin: 987654321}, bo: {}}, main: {pin: 7}}";
     let _node = place.start(server, block);
+    let shown = place.client().get("/v1/config").unwrap().json();
+    let fields = ["accounts.ann.user", "accounts.ann.pin", "accounts.bo.pin", "main.pin"];
+    let values = fields.map(|it| shown["fields"][format!("mail.{it}")]["value"].to_string());
+    assert_eq!(values, ["\"a\"", "\"(hidden)\"", "null", "7"]);
+}
+
+#[test]
+fn a_secret_in_a_flattened_field_is_not_shown() {
+    #[derive(Default, Serialize, Deserialize)]
+    struct Mail {
+        #[serde(flatten)]
+        teams: BTreeMap<String, Vec<Account>>,
+    }
+    impl Section for Mail {
+        const NAME: &'static str = "mail";
+        const SECRETS: &'static [&'static str] = &["pin"];
+    }
+    let (place, server) = (Place::new(), server().section::<Mail>());
+    let (_, said) = place.refusal(server.clone(), "mail: {sales: [{pin: a-secret}]}");
+    assert!(said.contains("is wrong") && !said.contains("-secret"), "{said}");
+    let _node = place.start(server, "mail: {sales: [{user: ann, pin: 987654321}]}");
     let shown = place.client().get("/v1/config").unwrap().body;
-    assert!(shown.contains("mail.accounts") && shown.contains("postmaster"), "{shown}");
-    assert!(!shown.contains("987654321"), "{shown}");
+    assert!(shown.contains("\"ann\"") && !shown.contains("987654321"), "{shown}");
+}
+
+#[test]
+fn a_secret_that_a_reload_would_drop_is_a_mistake() {
+    #[derive(Default, Serialize, Deserialize)]
+    struct Mail {
+        #[serde(skip_serializing, rename = "key")]
+        _key: String,
+    }
+    impl Section for Mail {
+        const NAME: &'static str = "mail";
+        const SECRETS: &'static [&'static str] = &["key"];
+    }
+    let (code, said) = Place::new().refusal(server().section::<Mail>(), "");
+    assert!(
+        code == 70 && said.ends_with("the block mail does not serialise a field key"),
+        "{said}"
+    );
+}
+
+#[test]
+fn a_reload_adds_and_removes_a_field_that_is_serialised_only_if_set() {
+    #[derive(Default, Serialize, Deserialize)]
+    struct Mail {
+        #[serde(skip_serializing_if = "Option::is_none")]
+        host: Option<String>,
+    }
+    impl Section for Mail {
+        const NAME: &'static str = "mail";
+        const RELOADED: &'static [&'static str] = &["host"];
+    }
+    let place = Place::new();
+    let node = place.start(server().section::<Mail>(), "");
+    for (block, host) in [("mail: {host: a}", Some("a")), ("", None)] {
+        place.write(block);
+        node.reload().unwrap();
+        let shown = place.client().get("/v1/config").unwrap().json();
+        assert_eq!(shown["fields"]["mail.host"]["value"].as_str(), host);
+    }
 }
 
 #[derive(Default, Serialize, Deserialize)]
