@@ -279,6 +279,12 @@ mod tests {
     }
 
     #[test]
+    fn a_limit_on_keys_that_was_chosen_stays() {
+        let limits = WireLimits { key_bytes_max: 100, ..WireLimits::default() };
+        assert_eq!(for_stored_keys(&limits).key_bytes_max, 100);
+    }
+
+    #[test]
     fn a_link_with_too_much_to_send_refuses_more() {
         let (outbound, mut frames) = link(100);
         assert!(outbound.send(message(200)));

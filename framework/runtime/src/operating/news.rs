@@ -107,7 +107,7 @@ impl ChangeLogger {
         let Some(defined) = ring.definitions() else {
             let logged = configured.iter().filter(|(_, it)| it.is_logged());
             lines.extend(logged.map(|(name, _)| format!(
-                "namespaces.{name}.history_ms is ignored: the cluster was founded without it; `peer-ring namespace set {name} --history` changes that"
+                "namespaces.{name}.history_ms is ignored: the cluster was founded without it; `peer-ring namespace set {name} --history TIME` changes that"
             )));
             return lines;
         };
@@ -254,8 +254,9 @@ mod tests {
         let logged = Definition { logged_since: Definition::FROM_NOW, ..plain.clone() };
         let configured = [("plain".to_owned(), plain), ("orders".to_owned(), logged)].into();
         let (mut news, view) = (ChangeLogger::default(), view(PeerState::Alive));
-        let mut lines = || news.ignored(&view, Partitions::new(8).unwrap(), &configured);
-        let first = lines();
+        let mut lines = || news.ignored(&view, Partitions::new(16).unwrap(), &configured);
+        let mut first = lines();
+        assert!(first.remove(0).starts_with("ring.partitions is 16"));
         assert!(
             matches!(&first[..], [it] if it.starts_with("namespaces.orders.history_ms is ignored"))
         );

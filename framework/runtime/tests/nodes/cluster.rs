@@ -261,7 +261,7 @@ async fn a_big_value_travels_in_pieces() {
 
 #[actix_rt::test]
 async fn a_key_that_was_stored_without_a_limit_reaches_a_node_that_joins() {
-    let (configs, data, key) = (configs(2), tempfile::tempdir().unwrap(), "k".repeat(70_000));
+    let (configs, data, key) = (configs(2), tempfile::tempdir().unwrap(), "k".repeat(300_000));
     let mut alone = configs[0].clone();
     alone.members.truncate(1);
     alone.data = Some(data.path().to_owned());

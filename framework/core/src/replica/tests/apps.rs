@@ -123,3 +123,28 @@ fn a_command_that_met_an_evicted_value_runs_again_in_another_copy_of_its_app() {
     world.store.reload(&stored.key, stored.record.view());
     assert_eq!(world.read("k"), Some(1));
 }
+
+#[test]
+fn one_record_that_is_too_large_refuses_the_whole_command() {
+    #[derive(Clone)]
+    struct Indexed;
+    impl App for Indexed {
+        const NAME: &'static str = sample::APP;
+        type Command = Note;
+        type Reply = ();
+        fn key(note: &Note) -> Key {
+            sample::Notes::key(note)
+        }
+        fn plan(&self, note: &Note) -> Plan {
+            sample::Notes.plan(note)
+        }
+        fn handle(&mut self, records: &mut Records<'_>, note: Note) {
+            sample::Notes.handle(records, note);
+            records.put("z", vec![0; 9]);
+        }
+    }
+    let (mut world, mut apps) = (World::primary(), Apps::new());
+    apps.add(Indexed).unwrap();
+    world.store.apps = apps.limited_to(100, 8);
+    assert_eq!(world.run(&set("k", 1), Some(10)), refused(Refusal::BadCommand));
+}

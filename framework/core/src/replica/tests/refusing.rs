@@ -140,3 +140,15 @@ fn a_recovering_replica_is_no_source_of_repairs() {
 fn a_recovering_primary_leads_nothing() {
     assert_eq!(World::of(0, true).lead(&set("k", 1), 10).unwrap_err(), Refusal::Recovering);
 }
+
+#[test]
+fn a_value_at_the_limit_is_taken_and_so_is_a_long_key_over_its_tombstone() {
+    let mut world = World::primary();
+    world.apply(vec![entry("long", 2, 10)]);
+    world.store.apps = world.store.apps.clone().limited_to(5, 1);
+    world.run(&Note::Drop("long".into()), Some(20));
+    assert_eq!(world.read("long"), None);
+    world.run(&set("long", 127), Some(30));
+    assert_eq!(world.read("long"), Some(127));
+    assert_eq!(world.run(&set("long", 128), Some(40)), refused(Refusal::BadCommand));
+}
