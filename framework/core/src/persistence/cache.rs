@@ -37,6 +37,9 @@ struct Share {
     bytes: u64,
     /// How many requests wait for each key.
     pins: BTreeMap<Bytes, usize>,
+    /// Whether only pinned values were left of it, and it has not changed since. A search of those at each turn would
+    /// hold up the very loads that release them.
+    is_all_pinned: bool,
 }
 
 struct Ordered {
@@ -68,7 +71,9 @@ impl Cache {
 
     fn count_at(&mut self, at: usize, store: &ReplicaStore) {
         let bytes = store.stats().cached_bytes;
-        self.bytes = self.bytes + bytes - std::mem::replace(&mut self.shares[at].bytes, bytes);
+        let share = &mut self.shares[at];
+        share.is_all_pinned &= bytes == share.bytes;
+        self.bytes = self.bytes + bytes - std::mem::replace(&mut share.bytes, bytes);
     }
 
     /// Evicts values until the rest is within the bound, or pinned.
@@ -78,8 +83,9 @@ impl Cache {
             if self.bytes <= self.bytes_max {
                 return;
             }
-            let Share { bytes, pins } = &self.shares[self.hand];
+            let Share { bytes, pins, is_all_pinned } = &self.shares[self.hand];
             if *bytes > 0
+                && !is_all_pinned
                 && let Some(store) = &mut replicas[self.hand]
             {
                 let has_ended =
@@ -90,6 +96,9 @@ impl Cache {
                 }
             }
             self.hand = (self.hand + 1) % replicas.len();
+        }
+        if self.bytes > self.bytes_max {
+            self.shares.iter_mut().for_each(|share| share.is_all_pinned = true);
         }
     }
 
@@ -102,12 +111,13 @@ impl Cache {
         if crate::planted!("pinned-for-ever") {
             return;
         }
-        let pins = &mut self.shares[usize::from(partition.0)].pins;
+        let Share { pins, is_all_pinned, .. } = &mut self.shares[usize::from(partition.0)];
         for key in keys {
             let count = pins.get_mut(key).expect("it was pinned");
             *count -= 1;
             if *count == 0 {
                 pins.remove(key);
+                *is_all_pinned = false;
             }
         }
     }
@@ -142,5 +152,41 @@ impl Cache {
     pub fn is_disk_behind(&self, now: Instant) -> bool {
         self.backlog_bytes > self.bytes_max
             && self.backlog.front().is_some_and(|order| now.since(order.at) >= BEHIND_AFTER)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::id::NodeId;
+    use crate::sample;
+    use crate::table::Table;
+    use crate::table::memory::MemoryTable;
+
+    #[test]
+    fn pinned_values_are_searched_again_only_after_one_is_released() {
+        let (partition, mut table) = (PartitionId(0), MemoryTable::new());
+        let keys = ["a", "b"].map(|key| {
+            let mut entry = sample::entry(key, 1, 1);
+            entry.record.value = Some(vec![0; 100].into());
+            table.put_if(&entry.key, entry.record.view(), |_, _| true);
+            entry.key
+        });
+        let (seat, table) = (sample::seat("a"), Box::new(table));
+        let store = ReplicaStore::new(partition, seat, NodeId(1), table, sample::apps());
+        let mut cache = Cache::new(0, 1);
+        cache.count(partition, &store);
+        cache.pin(partition, &keys);
+        let mut replicas = [Some(store)];
+        cache.evict(&mut replicas);
+        assert_eq!(cache.bytes(), 200);
+
+        // A search would find this value, since the cache is not told of its release.
+        cache.shares[0].pins.remove(&keys[0]);
+        cache.evict(&mut replicas);
+        assert_eq!(cache.bytes(), 200);
+        cache.unpin(partition, &keys[1..]);
+        cache.evict(&mut replicas);
+        assert_eq!(cache.bytes(), 0);
     }
 }
