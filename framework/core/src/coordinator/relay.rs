@@ -51,12 +51,12 @@ struct Contact {
     avoided_until: Instant,
     /// The partition of the last bulky change handed to it, and until when that may hold up others.
     bulky: Option<(PartitionId, Instant)>,
-    /// The end of the shares of the copies that it was sent.
+    /// When the copies that it was sent would all have gone out, at their pace.
     copied_until: Instant,
 }
 
 impl Contact {
-    /// Whether it may be sent a copy of so many `bytes`, which then takes its share.
+    /// Whether the pace allows a copy of so many `bytes` now. If so, the copy is counted.
     fn takes_copy(&mut self, now: Now, bytes: u64) -> bool {
         let has_room = self.copied_until < now.tick + COPIES_AHEAD_MAX;
         if has_room {

@@ -57,7 +57,7 @@ impl Round {
         tally
     }
 
-    /// Has the sender of `command` told how long this round may take, if that is long.
+    /// If this round moves large records, tells the sender of `command` how long it may take.
     pub fn hold_up(&self, command: RequestId, cx: &mut Context<'_>) {
         if let Some(until) = self.holds_up_until.filter(|until| *until > cx.now.tick) {
             cx.out.push(Out::HeldUp { id: command, span: until.since(cx.now.tick) });
@@ -80,7 +80,7 @@ impl Proposer {
         self.send(self.quorums.all(), cx);
     }
 
-    /// The notices go first, since the records may fill the links. All other acceptors get them over one uplink.
+    /// Runs before the records are sent, since they may fill the links. The time allows for one copy to each other acceptor.
     fn announce_if_large(&mut self, cx: &mut Context<'_>) {
         let Some(round) = self.round.as_mut().filter(|it| it.bytes() >= HOLDS_UP_FROM_BYTES) else {
             return;
