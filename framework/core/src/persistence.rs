@@ -17,7 +17,7 @@ use std::time::Duration;
 
 pub(crate) use layout::{MetadataIndex, StoredReplicaMetadata};
 pub use layout::{MetadataKey, after_gap};
-pub(crate) use loads::SuspendedRequest;
+pub(crate) use loads::{Admission, SuspendedRequest};
 
 use crate::actor::{Now, Outbox};
 use crate::app::Apps;
@@ -27,7 +27,7 @@ use crate::key::Partitions;
 use crate::replica::{LocalReplicas, ReplicaStore};
 use crate::ring::{Partitioning, Ring};
 use crate::shard::message::ShardOut;
-use crate::storage::Durability;
+use crate::storage::{Change, Durability};
 use cache::Cache;
 use gate::{DurabilityGate, HeldMessage};
 use layout::DiskLayout;
@@ -135,8 +135,17 @@ impl Persistence {
         let terms = (apps, replicas.node(), replicas.partitions());
         for partition in self.touched.drain(..) {
             if let Some(store) = replicas.get_mut(partition) {
+                let first = changes.len();
                 must_sync |= self.layout.take_changes(terms, (partition, store), &mut changes);
-                self.cache.iter_mut().for_each(|cache| cache.count(partition, store));
+                if let Some(cache) = &mut self.cache {
+                    cache.count(partition, store);
+                    let written = changes[first..].iter().filter_map(|change| match change {
+                        Change::Record { key, .. } => Some(key),
+                        _ => None,
+                    });
+                    let pin = |key: &_| cache.pin(partition, std::slice::from_ref(key));
+                    self.loads.pages.keep_written((partition, store), written, pin);
+                }
             }
         }
         let gate = self.gate.as_mut().expect("only a shard with a disk flushes");

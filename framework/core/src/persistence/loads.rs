@@ -5,7 +5,10 @@
 //! the local coordinator or handoff has abandoned its request meanwhile, the request is dropped.
 //!
 //! A load waits behind the writes before it. If the disk leaves the oldest one unanswered for a while, it has **stalled**,
-//! and this node proposes no changes until it answers. The other owners do that meanwhile.
+//! and this node proposes no changes until it answers. The other owners do that meanwhile. The [`pages`] of transfers
+//! take long on any disk, and do not count for that.
+
+mod pages;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -23,6 +26,8 @@ use crate::replica::{self, Leader, LocalReplicas, Origin, TransferRequest};
 use crate::shard::message::ShardOut;
 use crate::storage::{Load, Loaded};
 use crate::table::CacheMiss;
+pub(crate) use pages::Admission;
+use pages::PageLoads;
 
 /// Maximum number of requests per shard that wait for the disk. Further requests are rejected.
 const WAITING_MAX: usize = 16_384;
@@ -39,7 +44,9 @@ pub(crate) struct SuspendedRequest {
 #[derive(Default)]
 pub(super) struct Loads {
     last: u64,
+    /// All but the pages.
     waiting: BTreeMap<u64, Waiting>,
+    pub pages: PageLoads,
     /// The keys pinned by the request being resumed. They stay pinned if it waits again.
     resumed: Vec<Bytes>,
     /// When the disk has stalled, unless it answers before.
@@ -47,7 +54,7 @@ pub(super) struct Loads {
     is_stalled: bool,
 }
 
-struct Waiting {
+pub(super) struct Waiting {
     request: SuspendedRequest,
     pinned: Vec<Bytes>,
     /// The number of disk partitions that have still to answer.
@@ -63,10 +70,21 @@ impl Persistence {
         !is_write && self.loads.waiting.len() < WAITING_MAX
     }
 
+    /// Decides whether the values of `request` are loaded now.
+    pub fn admit(&mut self, request: SuspendedRequest) -> Admission {
+        let has_waited = !self.loads.resumed.is_empty();
+        if has_waited { Admission::Load(request) } else { self.loads.pages.admit(request) }
+    }
+
+    /// A page that has waited for its turn, and is to be resubmitted.
+    pub fn next_page(&mut self) -> Option<SuspendedRequest> {
+        self.loads.pages.next()
+    }
+
     /// Suspends a request until its evicted values are loaded. Returns its id if it is a proposer's task that has waited before.
     pub fn begin_load(
         &mut self,
-        apps: &Apps,
+        (apps, replicas): (&Apps, &LocalReplicas),
         request: SuspendedRequest,
         CacheMiss(keys): CacheMiss,
         out: &mut Outbox<ShardOut>,
@@ -75,7 +93,8 @@ impl Persistence {
         let partition = request.partition;
         self.cache().pin(partition, &keys);
         let mut pinned = std::mem::take(&mut self.loads.resumed);
-        let waits_again = task_id(&request.input).filter(|_| !pinned.is_empty());
+        let waits_again = !pinned.is_empty();
+        let task = task_id(&request.input).filter(|_| waits_again);
         pinned.extend_from_slice(&keys);
         self.loads.last += 1;
         let number = self.loads.last;
@@ -84,12 +103,17 @@ impl Persistence {
             let disk_partition = self.layout.partition_of(apps, partition, &key);
             by_disk_partition.entry(disk_partition).or_default().push(key);
         }
-        let unanswered = by_disk_partition.len();
-        self.loads.waiting.insert(number, Waiting { request, pinned, unanswered });
+        let waiting = Waiting { request, pinned, unanswered: by_disk_partition.len() };
+        if waiting.request.is_page() {
+            let store = replicas.get(partition).expect("it asks for the load");
+            self.loads.pages.begin(number, waiting, store, waits_again);
+        } else {
+            self.loads.waiting.insert(number, waiting);
+        }
         for (partition, keys) in by_disk_partition {
             out.push(ShardOut::Load(Load { number, partition, keys }));
         }
-        waits_again
+        task
     }
 
     /// Gives the loaded values to the replica. After a request's last load, returns the request and whether a value is
@@ -99,18 +123,19 @@ impl Persistence {
         loaded: &Loaded,
         replicas: &mut LocalReplicas,
     ) -> Option<(SuspendedRequest, bool)> {
-        let mut waiting = self.loads.waiting.remove(&loaded.number)?;
-        if self.loads.waiting.range(..loaded.number).next().is_none() {
-            (self.loads.stalls_at, self.loads.is_stalled) = (None, false);
+        let (number, loads) = (loaded.number, &mut self.loads);
+        if loads.waiting.first_key_value().is_some_and(|(oldest, _)| *oldest == number) {
+            (loads.stalls_at, loads.is_stalled) = (None, false);
         }
+        let waiting = loads.waiting.get_mut(&number).or_else(|| loads.pages.get_mut(number))?;
         let store = replicas.get_mut(waiting.request.partition).expect("it asked for the load");
         loaded.records.iter().for_each(|entry| store.reload(&entry.key, entry.record.view()));
         waiting.unanswered -= 1;
         if waiting.unanswered > 0 {
-            self.loads.waiting.insert(loaded.number, waiting);
             return None;
         }
-        let Waiting { request, pinned, .. } = waiting;
+        let Waiting { request, pinned, .. } =
+            loads.waiting.remove(&number).or_else(|| loads.pages.end(number))?;
         let is_evicted =
             |key: &Bytes| store.table().get(key).is_some_and(|it| it.cached().is_none());
         let has_failed = pinned.iter().any(is_evicted);
@@ -128,7 +153,8 @@ impl Persistence {
     /// Gives up all loads, since their partitions end. Returns the requests that waited.
     pub fn cancel_loads(&mut self) -> Vec<SuspendedRequest> {
         (self.loads.stalls_at, self.loads.is_stalled) = (None, false);
-        std::mem::take(&mut self.loads.waiting).into_values().map(|it| it.request).collect()
+        let waiting = std::mem::take(&mut self.loads.waiting).into_values();
+        waiting.map(|it| it.request).chain(self.loads.pages.take_all()).collect()
     }
 
     /// Sets the time in which the disk must answer, if a load waits.

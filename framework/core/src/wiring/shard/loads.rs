@@ -4,7 +4,7 @@ use crate::actor::{Now, Outbox};
 use crate::coordinator;
 use crate::id::PartitionId;
 use crate::peer::Response;
-use crate::persistence::SuspendedRequest;
+use crate::persistence::{Admission, SuspendedRequest};
 use crate::rare::{Mark, reached};
 use crate::refusal::Refusal;
 use crate::replica::{self, Leader};
@@ -27,8 +27,17 @@ impl Shard {
         }
         let request =
             SuspendedRequest { partition, layout_epoch: self.layout_epoch(partition), input };
-        if let Some(id) = self.persistence.begin_load(&self.apps, request, miss, out) {
-            self.steps.push_back(Step::Coordinator(coordinator::In::TaskGoesOn { id }));
+        match self.persistence.admit(request) {
+            Admission::Load(request) => {
+                let shard = (&self.apps, &self.replicas);
+                if let Some(id) = self.persistence.begin_load(shard, request, miss, out) {
+                    self.steps.push_back(Step::Coordinator(coordinator::In::TaskGoesOn { id }));
+                }
+            }
+            Admission::Queued => {}
+            Admission::Replaced(earlier) => {
+                self.refuse(partition, &earlier.input, Refusal::Overloaded, out);
+            }
         }
     }
 
@@ -38,7 +47,21 @@ impl Shard {
         else {
             return;
         };
-        let SuspendedRequest { partition, layout_epoch, input } = request;
+        let partition = request.partition;
+        self.resume(now, request, has_failed, out);
+        self.persistence.unpin_resumed(partition);
+        while let Some(page) = self.persistence.next_page() {
+            self.resume(now, page, false, out);
+        }
+    }
+
+    fn resume(
+        &mut self,
+        now: Now,
+        SuspendedRequest { partition, layout_epoch, input }: SuspendedRequest,
+        has_failed: bool,
+        out: &mut Outbox<ShardOut>,
+    ) {
         if !self.is_awaited(now, &input) {
             reached(Mark::LoadUnwanted);
         } else if layout_epoch != self.layout_epoch(partition) {
@@ -49,7 +72,6 @@ impl Shard {
         } else {
             self.tell_replica(now, partition, input, out);
         }
-        self.persistence.unpin_resumed(partition);
     }
 
     /// Refuses all requests that wait, since their partitions end. Only the coordinator stays to hear that.

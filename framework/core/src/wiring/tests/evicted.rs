@@ -7,11 +7,12 @@ use bytes::Bytes;
 use super::*;
 use crate::actor::{Actor, Now, Outbox};
 use crate::app::{App, decode};
-use crate::id::{CallerId, PartitionId};
+use crate::id::{CallerId, PartitionId, Seat};
 use crate::peer::Entry;
 use crate::record::Record;
 use crate::sample::Notes;
 use crate::storage::{Change, Durability, Load, Loaded};
+use crate::table::page_size::PAGE_RECORDS_MAX;
 use crate::view::View;
 
 type Reply = Result<Option<u64>, Failure>;
@@ -26,6 +27,8 @@ struct World {
     loaded: usize,
     callers: u64,
     replies: Vec<Reply>,
+    /// The responses to peers, by the numbers of their requests.
+    responses: BTreeMap<u64, Response>,
 }
 
 impl World {
@@ -36,9 +39,10 @@ impl World {
             cache_bytes_max: Some(bytes_max),
             ..shard_settings()
         });
-        let (now, disk, loads, replies) = Default::default();
+        let (now, disk, is_disk_full, loads, loaded, callers, replies, responses) =
+            Default::default();
         let mut world =
-            Self { shard, now, disk, is_disk_full: false, loads, loaded: 0, callers: 0, replies };
+            Self { shard, now, disk, is_disk_full, loads, loaded, callers, replies, responses };
         world.tell(ShardIn::View(View { ring: Some(sample::ring(&["a"])), ..View::default() }));
         world
     }
@@ -85,6 +89,13 @@ impl World {
                 ShardOut::Reply { result, .. } => {
                     self.replies.push(result.map(|it| decode(&it).unwrap()))
                 }
+                ShardOut::Send {
+                    message: Message { body: Body::Response { id, response }, .. },
+                    ..
+                } => {
+                    let number = (0..).find(|it| page_id(*it) == id).unwrap();
+                    assert_eq!(self.responses.insert(number, response), None);
+                }
                 ShardOut::Report(_) => {}
                 ShardOut::Send { .. }
                 | ShardOut::AppPanicked(_)
@@ -118,6 +129,34 @@ impl World {
         self.load_all();
         self.replies.pop().unwrap()
     }
+
+    /// A shard with more records than a page holds, and no value in memory.
+    fn with_full_page() -> Self {
+        let mut world = Self::cold();
+        (0..PAGE_RECORDS_MAX).for_each(|at| world.ask(&set(&at.to_string(), 1)));
+        world.replies.clear();
+        world
+    }
+
+    fn ask_page(&mut self, peer: u64, number: u64, page: Request) {
+        self.tell(ShardIn::Peer { from: Seat(peer), message: request(page_id(number), page) });
+    }
+
+    fn load_one(&mut self) {
+        let loaded = self.loads.pop_front().unwrap();
+        self.tell(ShardIn::Loaded(loaded));
+    }
+
+    /// The numbers of the requests that have got records.
+    fn answered(&self) -> Vec<u64> {
+        let has_records =
+            |it: &Response| matches!(it, Response::Copied { .. } | Response::Fetched { .. });
+        self.responses.iter().filter(|(_, it)| has_records(it)).map(|(number, _)| *number).collect()
+    }
+}
+
+fn page_id(number: u64) -> RequestId {
+    RequestId::new(ActorId::Shard(0), number).in_background()
 }
 
 #[test]
@@ -242,4 +281,70 @@ fn a_disk_that_answers_only_later_reads_has_stalled() {
     }
     world.tell(ShardIn::Loaded(oldest));
     assert!(world.replies.iter().all(Result::is_err), "{:?}", world.replies);
+}
+
+#[test]
+fn few_pages_are_read_at_once_and_a_command_waits_for_no_more() {
+    let mut world = World::with_full_page();
+    (0..20).for_each(|peer| world.ask_page(peer, peer, copy(0)));
+    assert_eq!(world.loads.len(), 4);
+    world.ask(&get("k"));
+    (0..5).for_each(|_| world.load_one());
+    assert_eq!(world.replies, [Ok(Some(5))]);
+    world.load_all();
+    assert_eq!((world.answered().len(), world.shard.stats().cached_bytes), (20, 0));
+}
+
+#[test]
+fn a_page_that_is_asked_for_again_keeps_its_place_and_is_read_once() {
+    let keys: Vec<_> =
+        (0..PAGE_RECORDS_MAX).map(|at| sample::entry(&at.to_string(), 1, 1).key).collect();
+    for page in [copy(0), Request::Fetch { partition: PartitionId(0), keys }] {
+        let mut world = World::with_full_page();
+        for round in [0, 10, 20, 20] {
+            (0..6).rev().for_each(|peer| world.ask_page(peer, round + peer, page.clone()));
+        }
+        world.load_one();
+        assert!(world.answered().contains(&25));
+        world.load_all();
+        assert_eq!(world.answered(), [20, 21, 22, 23, 24, 25]);
+        assert!(world.loaded < 6, "{}", world.loaded);
+        assert_eq!(world.responses[&10], Response::Refused(Refusal::Overloaded));
+    }
+}
+
+#[test]
+fn a_page_ends_although_a_key_enters_it_during_each_load() {
+    let mut world = World::cold();
+    world.ask_page(1, 1, copy(0));
+    for key in ["l", "m"] {
+        world.ask(&set(key, 1));
+        world.load_one();
+    }
+    let Response::Copied { records, upto: None, .. } = &world.responses[&1] else { panic!() };
+    assert_eq!((records.len(), world.shard.stats().cached_bytes), (3, 0));
+}
+
+#[test]
+fn a_page_whose_load_hangs_keeps_only_so_many_written_values_in_memory() {
+    let mut world = World::cold();
+    world.ask_page(1, 1, copy(0));
+    world.ask(&set("l", 1));
+    world.load_one();
+    let mut write = |keys: std::ops::Range<usize>| {
+        keys.for_each(|at| world.ask(&set(&at.to_string(), 1)));
+        world.shard.stats().cached_bytes
+    };
+    let full = 4 * PAGE_RECORDS_MAX;
+    assert_eq!(write(0..full), write(full..2 * full));
+}
+
+#[test]
+fn a_disk_that_takes_long_for_a_page_has_not_stalled() {
+    let mut world = World::cold();
+    world.ask_page(1, 1, copy(0));
+    world.pass(coordinator::Settings::default().hedge_after_max);
+    let ask = sample::ask(Plan::change(3), &Note::Add("l".into(), 1));
+    world.tell(ShardIn::Ask { caller: CallerId(10), ask });
+    assert_eq!(world.replies, [Ok(Some(1))]);
 }
