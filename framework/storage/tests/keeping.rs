@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::mpsc::{Receiver, channel};
+use std::sync::mpsc::{Receiver, channel, sync_channel};
 use std::thread;
 use std::time::Duration;
 
@@ -367,6 +367,34 @@ fn loading(directory: &Path) -> (DiskWriter, impl Fn(&str) -> Option<Bytes> + us
 
 fn put(keeper: &DiskWriter, changes: Vec<Change>) {
     keeper.desk().put(0, Order { number: 1, changes, is_synced: false });
+}
+
+#[test]
+fn a_short_load_passes_a_long_one() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut database = open(folder.path());
+    database.begin(NODE, false, false).unwrap();
+    let ((park, parked), (send, loads), (kept, numbers)) = (sync_channel(0), channel(), channel());
+    let report = move |report| match report {
+        WriterReport::Loaded(_, loaded) if loaded.number == 0 => _ = park.send(()),
+        WriterReport::Loaded(_, loaded) => _ = send.send((loaded.number, loaded.records.len())),
+        WriterReport::Persisted(shard, number) => _ = kept.send((shard, number)),
+        _ => {}
+    };
+    let reliance = Reliance::WritesAndReads;
+    let keeper =
+        DiskWriter::start(database, Durability::Never, reliance, |_, _| {}, report).unwrap();
+    keep(&keeper, &numbers, 1, vec![record(1, "a", Some("v"))]);
+    // The first four occupy all threads, until one is let go.
+    for (number, keys) in [(0, 1), (0, 1), (0, 1), (0, 1), (1, 100), (2, 1)] {
+        let keys = vec![Bytes::from_static(b"a"); keys];
+        keeper.desk().load(0, Load { number, partition: PartitionId(1), keys });
+    }
+    (2..4).for_each(|number| keep(&keeper, &numbers, number, vec![record(1, "b", Some("v"))]));
+    parked.recv_timeout(SOON).unwrap();
+    let done = [(); 2].map(|()| loads.recv_timeout(SOON));
+    drop(parked);
+    assert_eq!(done, [Ok((2, 1)), Ok((1, 100))]);
 }
 
 #[test]
