@@ -51,6 +51,8 @@ struct Contact {
     avoided_until: Instant,
     /// The partition of the last bulky change handed to it, and until when that may hold up others.
     bulky: Option<(PartitionId, Instant)>,
+    /// A change that it says large records hold up, and until when. Its notices for others may wait behind those records.
+    held_up: Option<(RequestId, Instant)>,
     /// When the copies that it was sent would all have gone out, at their pace.
     copied_until: Instant,
 }
@@ -243,9 +245,13 @@ impl Coordinator {
     ) -> Verdict {
         let contact = self.contacts.of(op.seat(relay.to));
         // An owner that answers other requests is busy, and a rival would not help it.
-        let held_up = contact.bulky.filter(|(partition, _)| *partition == op.partition);
-        let silent_at =
-            (contact.heard_at + relay.patience).max(held_up.map_or(now.tick, |(_, until)| until));
+        let bulky = contact.bulky.filter(|(partition, _)| *partition == op.partition);
+        let mut silent_at =
+            (contact.heard_at + relay.patience).max(bulky.map_or(now.tick, |(_, until)| until));
+        if let Some((_, until)) = contact.held_up.filter(|(id, _)| self.ops.contains_key(id)) {
+            // The hold ends early if that change is answered.
+            silent_at = silent_at.max(until.min(now.tick) + relay.patience);
+        }
         if silent_at > now.tick {
             let again_at = relay.again.map(|(at, detours)| match at <= now.tick {
                 true => self.relay_again(now, id, op, (relay, detours), out),
@@ -303,9 +309,7 @@ impl Coordinator {
         out: &mut Outbox<Out>,
     ) {
         if let Some(Client::Peer(to, id)) = self.ops.get(&id).map(|op| op.client) {
-            let held_up_ms = u32::try_from(span.as_millis()).unwrap_or(u32::MAX);
-            let response = Response::Alive { wall: None, tick: Some(now.tick), held_up_ms };
-            out.push(Out::Respond { to, id, response });
+            out.push(Out::Respond { to, id, response: at_work(now, span) });
         }
     }
 
@@ -323,6 +327,10 @@ impl Coordinator {
             && op.seat(relay.to) == from
         {
             op.goes_on_at = op.goes_on_at.max(Some(now.tick + span + relay.patience));
+            let held_up = &mut self.contacts.of(from).held_up;
+            if !held_up.is_some_and(|(id, it)| it > now.tick + span && self.ops.contains_key(&id)) {
+                *held_up = Some((id, now.tick + span));
+            }
             self.say_held_up(now, id, span, out);
         }
     }
@@ -335,8 +343,7 @@ impl Coordinator {
                 && !told.contains(&to)
             {
                 told.push(to);
-                let response = Response::Alive { wall: None, tick: Some(now.tick), held_up_ms: 0 };
-                out.push(Out::Respond { to, id, response });
+                out.push(Out::Respond { to, id, response: at_work(now, Duration::ZERO) });
             }
         }
     }
@@ -405,4 +412,10 @@ impl Coordinator {
             _ => Verdict::End(Err(failure)),
         }
     }
+}
+
+/// The notice that a proposer is at work, and that large records hold it up for `span`.
+fn at_work(now: Now, span: Duration) -> Response {
+    let held_up_ms = u32::try_from(span.as_millis()).unwrap_or(u32::MAX);
+    Response::Alive { wall: None, tick: Some(now.tick), held_up_ms }
 }

@@ -4,6 +4,7 @@ mod doubt;
 mod evicted;
 mod exchange;
 mod gathered;
+mod held_up;
 mod hints;
 mod memory;
 mod moving;

@@ -45,6 +45,8 @@ pub(super) struct Round {
     is_out_of_memory: bool,
     /// The size of the last decided batch, if that is bulky. A proposal may carry it too.
     bulky_before: u64,
+    /// The size of the records that its request may carry.
+    bytes: u64,
     /// Until when its records may be on their way, if they are large.
     holds_up_until: Option<Instant>,
 }
@@ -63,14 +65,6 @@ impl Round {
             cx.out.push(Out::HeldUp { id: command, span: until.since(cx.now.tick) });
         }
     }
-
-    fn bytes(&self) -> u64 {
-        match &self.phase {
-            Phase::Propose(_, batch) => bytes_in(&batch.writes) + self.bulky_before,
-            Phase::Check(checking) => bytes_in(&checking.check.bases),
-            Phase::Volunteer | Phase::Yield | Phase::Prepare(..) | Phase::Compute => 0,
-        }
-    }
 }
 
 impl Proposer {
@@ -82,11 +76,11 @@ impl Proposer {
 
     /// Runs before the records are sent, since they may fill the links. The time allows for one copy to each other acceptor.
     fn announce_if_large(&mut self, cx: &mut Context<'_>) {
-        let Some(round) = self.round.as_mut().filter(|it| it.bytes() >= HOLDS_UP_FROM_BYTES) else {
+        let Some(round) = self.round.as_mut().filter(|it| it.bytes >= HOLDS_UP_FROM_BYTES) else {
             return;
         };
         let others = self.replicas.len() as u64 - 1;
-        round.holds_up_until = Some(cx.now.tick + transfer_time(others * round.bytes()));
+        round.holds_up_until = Some(cx.now.tick + transfer_time(others * round.bytes));
         for command in self.commands() {
             self.round.iter().for_each(|round| round.hold_up(command, cx));
         }
@@ -106,6 +100,12 @@ impl Proposer {
     fn open(&mut self, phase: Phase, cx: &mut Context<'_>) -> RequestId {
         let id = cx.ids.draw();
         let last = self.term.as_ref().map(|term| bytes_in(&term.last.writes));
+        let bulky_before = last.filter(|bytes| *bytes >= BULKY_BYTES).unwrap_or(0);
+        let bytes = match &phase {
+            Phase::Propose(_, batch) => bytes_in(&batch.writes) + bulky_before,
+            Phase::Check(checking) => bytes_in(&checking.check.bases),
+            Phase::Volunteer | Phase::Yield | Phase::Prepare(..) | Phase::Compute => 0,
+        };
         self.round = Some(Round {
             id,
             phase,
@@ -117,7 +117,8 @@ impl Proposer {
             pause: Duration::ZERO,
             unreached: Replicas::default(),
             is_out_of_memory: false,
-            bulky_before: last.filter(|bytes| *bytes >= BULKY_BYTES).unwrap_or(0),
+            bulky_before,
+            bytes,
             holds_up_until: None,
         });
         self.wait_longer(cx);
@@ -127,7 +128,7 @@ impl Proposer {
     pub(super) fn wait_longer(&mut self, cx: &Context<'_>) {
         let late_at = cx.now.tick + ASK_AGAIN_AFTER + self.round_trip(cx);
         if let Some(round) = &mut self.round {
-            round.again_at = late_at + transfer_time(round.bytes());
+            round.again_at = late_at + transfer_time(round.bytes);
             if round.not_ready == Replicas::default() {
                 round.due_at = round.again_at;
             }
@@ -249,7 +250,7 @@ impl Proposer {
         }
         round.times_late += 1;
         let is_queued =
-            round.bytes() >= BULKY_BYTES && !round.times_late.is_multiple_of(BULKY_AGAIN_EVERY);
+            round.bytes >= BULKY_BYTES && !round.times_late.is_multiple_of(BULKY_AGAIN_EVERY);
         let queued =
             if is_queued { round.tally.open().without(again) } else { Replicas::default() };
         // An acceptor that has failed may be back by now.

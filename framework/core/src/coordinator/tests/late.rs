@@ -143,6 +143,40 @@ fn only_the_owner_that_has_a_change_lengthens_the_wait_for_it() {
 }
 
 #[test]
+fn large_records_hold_up_the_other_changes_at_that_owner_until_theirs_is_answered() {
+    for (answered_at, wait_ms) in [(None, 425), (Some(200), 325)] {
+        let mut world = World::at(3);
+        (0..2).for_each(|_| world.ask(Plan::change(3), &set("k", 1)));
+        let (from, id) = (world.owner(0), world.sent[0].1);
+        let response = Response::Alive { wall: None, tick: Some(world.now.tick), held_up_ms: 300 };
+        world.tell(In::Answer { from, id, response });
+        let other = world.sent[1].1;
+        let is_detoured = |world: &World| world.sent.iter().any(|it| it.0 != from && it.1 == other);
+        for ms in 0..wait_ms {
+            assert!(!is_detoured(&world), "{ms}");
+            if answered_at == Some(ms) {
+                let response = Response::Forwarded(Ok(crate::app::encode(&Some(1_u64))));
+                world.tell(In::Answer { from, id, response });
+            }
+            world.pass(millis(1));
+        }
+        assert!(is_detoured(&world));
+    }
+}
+
+#[test]
+fn a_detour_tells_its_sender_what_holds_the_change_up() {
+    let first = World::with_late_primary();
+    let (id, Request::Forward { change, .. }) = first.last_to(1) else { panic!() };
+    let change = change.clone();
+    let (mut world, ask) = (World::at(1), sample::ask(Plan::change(3), &set("k", 1)));
+    world.tell(In::Forwarded { from: first.coordinator.seat, id, ask, stamp: None, change });
+    let notice = Response::Alive { wall: None, tick: Some(world.now.tick), held_up_ms: 300 };
+    world.answer(0, notice.clone());
+    assert_eq!(world.responses, [notice]);
+}
+
+#[test]
 fn a_node_without_any_patience_goes_on_waiting_for_the_last_owner() {
     let mut world =
         World::with(3, Settings { hedge_after_max: Duration::ZERO, ..Settings::default() });
