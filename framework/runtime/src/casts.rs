@@ -5,7 +5,7 @@
 
 use std::any::{Any, TypeId};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use peer_ring_core::actor::Now;
@@ -18,6 +18,7 @@ use tokio::sync::watch;
 
 use crate::handle::{Handle, HandleState};
 use crate::links::Links;
+use crate::lock::lock;
 
 /// Sends one-way messages to the service of the same name on other nodes.
 ///
@@ -50,7 +51,7 @@ impl<A: App> Handle<A> {
     /// The node's one value of the type `S`. The first call makes it with `start`, which must not call this
     /// method. The value must not hold a handle, or the node's memory is never freed.
     pub fn service<S: Any + Send + Sync>(&self, start: impl FnOnce() -> Arc<S>) -> Arc<S> {
-        let mut all = self.shared.services.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = lock(&self.shared.services);
         let service = all.entry(TypeId::of::<S>()).or_insert_with(|| start());
         Arc::clone(service).downcast().expect("it is kept under its type")
     }
@@ -71,7 +72,7 @@ impl<A: App> Handle<A> {
 impl HandleState {
     /// The value that [`Handle::service`] has made, if any.
     pub(crate) fn find_service<S: Any + Send + Sync>(&self) -> Option<Arc<S>> {
-        let all = self.services.lock().unwrap_or_else(PoisonError::into_inner);
+        let all = lock(&self.services);
         Arc::clone(all.get(&TypeId::of::<S>())?).downcast().ok()
     }
 }

@@ -1,11 +1,12 @@
 //! An app's copy outside the shards, which follows the namespaces of the ring.
 
-use std::sync::{MutexGuard, PoisonError};
+use std::sync::MutexGuard;
 
 use peer_ring_core::app::{App, Apps};
 use peer_ring_core::id::Epoch;
 
 use crate::handle::{Handle, HandleState};
+use crate::lock::lock;
 
 /// An app, and the epoch of the definitions that it has.
 #[derive(Clone)]
@@ -32,7 +33,7 @@ impl<A: App> Handle<A> {
     }
 
     pub(crate) fn defined(&self) -> MutexGuard<'_, Defined<A>> {
-        let mut known = self.defined.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = lock(&self.defined);
         if self.is_behind(&known)
             && let Some(ring) = &self.view().ring
         {
@@ -51,7 +52,7 @@ impl<A: App> Handle<A> {
 impl HandleState {
     /// Copies of all apps, as they were given to the builder.
     pub(crate) fn configured_apps(&self) -> Apps {
-        self.apps.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        lock(&self.apps).clone()
     }
 
     /// Copies of all apps, with the namespaces that the ring has now.

@@ -2,7 +2,7 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use actix::Addr;
@@ -38,6 +38,7 @@ use crate::host::control_port::ControlHost;
 use crate::host::shard_port::{CallerCommand, ReplyTo, ShardCall, ShardHost};
 use crate::host::shard_progress::ShardProgress;
 use crate::links::Links;
+use crate::lock::lock;
 use crate::node::stop::{ShutdownPhase, Stopper};
 use crate::operating::metrics::NodeMetrics;
 use crate::operating::overview::Overviews;
@@ -393,7 +394,7 @@ impl HandleState {
     }
 
     fn tell_panic(&self, panic: &AppPanic) {
-        let mut panics = self.panics.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut panics = lock(&self.panics);
         panics.tell(self.clock.now(), panic);
     }
 

@@ -5,7 +5,7 @@
 
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::task::Waker;
 
 use peer_ring_core::actor::{Instant, Now, Outbox};
@@ -20,6 +20,7 @@ use crate::casts::Casts;
 use crate::clock::NodeClock;
 use crate::defined::Defined;
 use crate::handle::{Handle, HandleState};
+use crate::lock::lock;
 
 /// A running service, for the callers on its node. Cheap to clone.
 ///
@@ -159,7 +160,7 @@ impl<S: Service, C: Callers<S::Event>> ServiceHandle<S, C> {
 
     /// Locks the service without waking it. Use it to read, or for a change that gives the service nothing to do.
     pub fn lock(&self) -> MutexGuard<'_, Hosted<S, C>> {
-        self.0.hosted.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0.hosted)
     }
 
     fn handle(&self, input: InOf<S>) {

@@ -6,6 +6,8 @@ use std::time::Duration;
 
 use peer_ring_core::reconfiguration::paxos;
 
+use crate::lock::lock;
+
 /// The delay before a failed write is retried. It doubles up to `PAUSE_MAX`.
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_secs(10);
@@ -37,11 +39,11 @@ impl Slot {
 
     /// Why votes cannot be persisted, and so are not cast. `None` if no failure is known.
     pub fn trouble(&self) -> Option<String> {
-        self.trouble.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        lock(&self.trouble).clone()
     }
 
     fn note(&self, trouble: Option<String>) {
-        *self.trouble.lock().unwrap_or_else(PoisonError::into_inner) = trouble;
+        *lock(&self.trouble) = trouble;
     }
 
     fn end(&self) {
@@ -50,7 +52,7 @@ impl Slot {
     }
 
     fn content(&self) -> MutexGuard<'_, SlotState> {
-        self.content.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.content)
     }
 
     /// Waits for the newest state. Returns `None` once the slot is closed and empty.

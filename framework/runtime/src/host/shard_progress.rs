@@ -1,10 +1,12 @@
 //! The progress of each shard's replicas, published for readiness checks.
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 
 use peer_ring_core::id::Epoch;
 use peer_ring_core::reconfiguration::node_status::Progress;
 use peer_ring_core::wiring::Owned;
+
+use crate::lock::lock;
 
 /// The latest progress published by each shard.
 #[derive(Debug)]
@@ -18,13 +20,13 @@ impl ShardProgress {
 
     /// Publishes a shard's progress and its counts of owned partitions.
     pub fn show(&self, shard: u8, progress: Progress, owned: Owned) {
-        let mut shards = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut shards = lock(&self.0);
         shards[usize::from(shard)] = (progress, owned);
     }
 
     /// The node's total progress at `epoch`. `None` unless every shard has reported for that epoch.
     pub fn at(&self, epoch: Epoch) -> Option<Progress> {
-        let shards = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let shards = lock(&self.0);
         let mut sum = Progress { epoch, ..Progress::default() };
         for (progress, _) in &*shards {
             if progress.epoch != epoch {
@@ -40,14 +42,14 @@ impl ShardProgress {
 
     /// The number of partitions for which the node holds hints.
     pub fn hinted(&self) -> u32 {
-        let shards = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let shards = lock(&self.0);
         shards.iter().map(|(_, owned)| owned.hinted).sum()
     }
 
     /// Whether the node owns partitions and has the data for all of them. Partitions that it gains
     /// in a moving ring may still be in transfer.
     pub fn serves(&self) -> bool {
-        let shards = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let shards = lock(&self.0);
         shards.iter().all(|(_, owned)| owned.recovering == 0)
             && shards.iter().any(|(_, owned)| owned.caught_up > 0)
     }

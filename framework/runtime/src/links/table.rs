@@ -1,7 +1,7 @@
 //! The table of links that are established, being dialled or being requested.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use peer_ring_core::id::{ClusterId, NodeId, NodeName, Seat};
 use peer_ring_core::peer::{CAST_WIRE_MIN, Lane, Message};
@@ -9,6 +9,7 @@ use peer_ring_proto::hello::PeerIdentity;
 use tokio::sync::{Notify, watch};
 
 use crate::links::outbound::Outbound;
+use crate::lock::lock;
 use crate::operating::stats::LinkStats;
 
 #[derive(Default)]
@@ -208,6 +209,6 @@ impl CastQueues {
 }
 
 pub(super) fn cast(table: &Mutex<LinkTable>, to: Seat, message: Message) -> bool {
-    let outbound = table.lock().unwrap_or_else(PoisonError::into_inner).for_casts(to).cloned();
+    let outbound = lock(table).for_casts(to).cloned();
     outbound.is_some_and(|outbound| outbound.send(message))
 }

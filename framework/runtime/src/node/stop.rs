@@ -1,6 +1,6 @@
 //! Stops a node, on request or after a fatal error.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use actix_rt::ArbiterHandle;
 use peer_ring_core::id::{NodeId, NodeName};
@@ -10,6 +10,7 @@ use thiserror::Error;
 use tokio::sync::watch;
 
 use crate::data::DataError;
+use crate::lock::lock;
 
 /// Why a node stopped by itself.
 #[derive(Debug, Error)]
@@ -87,13 +88,13 @@ impl Stopper {
 
     /// Registers the threads that stop with the node.
     pub(crate) fn own(&self, arbiters: Vec<ArbiterHandle>) {
-        *self.0.arbiters.lock().unwrap_or_else(PoisonError::into_inner) = arbiters;
+        *lock(&self.0.arbiters) = arbiters;
     }
 
     /// Stops the node immediately and logs why. Only the first failure is stored.
     pub(crate) fn fail(&self, failure: NodeFailure) {
         tracing::error!(%failure, "this node stops");
-        let mut reason = self.0.failure.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut reason = lock(&self.0.failure);
         reason.get_or_insert(failure);
         drop(reason);
         self.halt();
@@ -107,7 +108,7 @@ impl Stopper {
     /// Stops the node's threads.
     pub(crate) fn halt(&self) {
         self.advance(ShutdownPhase::Stopped);
-        for arbiter in &*self.0.arbiters.lock().unwrap_or_else(PoisonError::into_inner) {
+        for arbiter in &*lock(&self.0.arbiters) {
             arbiter.stop();
         }
     }
@@ -140,6 +141,6 @@ impl Stopper {
     }
 
     pub(crate) fn take_failure(&self) -> Option<NodeFailure> {
-        self.0.failure.lock().unwrap_or_else(PoisonError::into_inner).take()
+        lock(&self.0.failure).take()
     }
 }

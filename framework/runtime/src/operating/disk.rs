@@ -2,7 +2,6 @@
 
 use std::convert::Infallible;
 use std::path::{Path, PathBuf};
-use std::sync::PoisonError;
 use std::time::{Duration, Instant};
 
 use peer_ring_core::reconfiguration::node_status::Capacity;
@@ -10,6 +9,7 @@ use peer_ring_core::wiring::ControlIn;
 
 use crate::handle::HandleState;
 use crate::host::actor_host::Inputs;
+use crate::lock::lock;
 
 /// The pause between two measurements is at least this, and so many times as long as one takes.
 const PAUSE_MIN: Duration = Duration::from_secs(5);
@@ -20,7 +20,7 @@ const WARN_FROM: u64 = 80;
 impl HandleState {
     /// The size of the data directory, and how large it can become.
     pub(crate) fn disk(&self) -> Capacity {
-        *self.disk.lock().unwrap_or_else(PoisonError::into_inner)
+        *lock(&self.disk)
     }
 
     /// Describes a shortage of disk space for the operator.
@@ -39,10 +39,7 @@ impl HandleState {
             let began = Instant::now();
             let measured =
                 tokio::task::spawn_blocking(move || measure(&directory)).await.unwrap_or_default();
-            let before = std::mem::replace(
-                &mut *self.disk.lock().unwrap_or_else(PoisonError::into_inner),
-                measured,
-            );
+            let before = std::mem::replace(&mut *lock(&self.disk), measured);
             if before != measured {
                 self.control.do_send(Inputs(vec![ControlIn::Disk(measured)]));
             }

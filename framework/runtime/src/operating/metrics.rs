@@ -1,7 +1,7 @@
 //! The metrics that a node exports.
 
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use peer_ring_core::failure::Failure;
 use peer_ring_core::id::NodeName;
@@ -15,6 +15,7 @@ use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
+use crate::lock::lock;
 use crate::operating::copies::Copies;
 use crate::operating::stats::{LATENCY_BOUNDS_US, LinkStats, NodeStats};
 
@@ -86,12 +87,12 @@ impl NodeMetrics {
     }
 
     pub(crate) fn register(&self, add: impl FnOnce(&mut Registry)) {
-        add(&mut self.registry.lock().unwrap_or_else(PoisonError::into_inner));
+        add(&mut lock(&self.registry));
     }
 
     pub(crate) fn render(&self, stats: NodeStats) -> String {
-        *self.latest.0.lock().unwrap_or_else(PoisonError::into_inner) = stats;
-        let registry = self.registry.lock().unwrap_or_else(PoisonError::into_inner);
+        *lock(&self.latest.0) = stats;
+        let registry = lock(&self.registry);
         let mut text = String::new();
         encode(&mut text, &registry).expect("a string takes everything");
         text
@@ -100,7 +101,7 @@ impl NodeMetrics {
 
 impl Collector for LatestCounts {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let stats = self.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let stats = lock(&self.0).clone();
         let shards = &stats.shards;
         let mut gauge = |name: &str, help: &str, value: u64| {
             let mut line = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;

@@ -1,6 +1,5 @@
 //! What a node settles before it stops: whether it hands its partitions off, and that no other node stops with it.
 
-use std::sync::PoisonError;
 use std::time::{Duration, Instant};
 
 use futures::FutureExt;
@@ -14,6 +13,7 @@ use peer_ring_discovery::Source;
 
 use crate::config::Config;
 use crate::handle::{Handle, HandleState};
+use crate::lock::lock;
 use crate::operating::orders::look;
 use crate::operating::readiness::NotYet;
 
@@ -83,7 +83,7 @@ impl HandleState {
         &self,
         change: impl FnOnce(Option<Instant>) -> Option<Instant>,
     ) -> Option<Instant> {
-        let mut until = self.reserved_until.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut until = lock(&self.reserved_until);
         let before = *until;
         *until = change(before);
         before

@@ -5,8 +5,10 @@
 
 use std::fmt::Display;
 use std::net::SocketAddr;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
+
+use crate::lock::lock;
 
 const PERIOD: Duration = Duration::from_secs(10);
 /// Requests are cut to this length.
@@ -43,7 +45,7 @@ fn cut(text: &str) -> &str {
 }
 
 fn take_line(budget: &Mutex<LineBudget>) -> Option<u64> {
-    budget.lock().unwrap_or_else(PoisonError::into_inner).take(Instant::now())
+    lock(budget).take(Instant::now())
 }
 
 /// Limits the lines of one kind in each period.
