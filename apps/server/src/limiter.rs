@@ -32,7 +32,7 @@ impl Server {
 }
 
 /// The rate limiter.
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 struct LimiterSection {
     /// The file of named limits. Without it, every request brings its own.

@@ -11,13 +11,13 @@ use super::problem::ConfigProblem;
 ///
 /// The block is read like the others. A variable such as `PEER_RING_SHOP_CART_TTL_MS` overrides a field, and an unknown
 /// field is an error. A field whose name ends in `_ms` also takes `2s`, and one with `bytes` in its name takes `64MiB`.
-/// It must serialise each field that is set, since variables and reloads go by that.
+/// Variables and reloads serialise the block and read it back, so a file whose block does not survive that is refused.
 ///
 /// ```
 /// use peer_ring_server::{Problems, Section};
 /// use serde::{Deserialize, Serialize};
 ///
-/// #[derive(Default, Serialize, Deserialize)]
+/// #[derive(Default, PartialEq, Serialize, Deserialize)]
 /// #[serde(default)] // so that a file or a variable may give one field alone
 /// struct Shop {
 ///     cart_ttl_ms: Option<u64>,
@@ -36,7 +36,9 @@ use super::problem::ConfigProblem;
 ///     }
 /// }
 /// ```
-pub trait Section: Default + Serialize + DeserializeOwned + Send + Sync + 'static {
+pub trait Section:
+    Default + PartialEq + Serialize + DeserializeOwned + Send + Sync + 'static
+{
     /// The name of the block.
     const NAME: &'static str;
 

@@ -13,6 +13,9 @@ use super::secret;
 use super::section::{Problems, Section};
 use super::yaml::{self, YamlError};
 
+const LOSSY: &str = "sets a field that the program does not serialise as it is, so a reload would \
+                     change it; list a secret in SECRETS instead of skipping it";
+
 /// A value of each [`Section`] of a server. A value that has not changed keeps its allocation.
 #[derive(Clone, Default)]
 pub struct Sections(BTreeMap<&'static str, Arc<dyn ErasedSection>>);
@@ -21,6 +24,8 @@ trait ErasedSection: Any + Send + Sync {
     fn tree(&self) -> serde_json::Result<Value>;
     fn with_tree(&self, tree: Value) -> serde_json::Result<Arc<dyn ErasedSection>>;
     fn with_text(&self, file: &str) -> Result<Arc<dyn ErasedSection>, YamlError>;
+    /// Whether its tree is read back as something else. Variables and reloads would then change it without a word.
+    fn is_lossy(&self) -> bool;
     fn reloaded(&self) -> &'static [&'static str];
     fn secrets(&self) -> &'static [&'static str];
     fn report(&self, problems: &mut Problems);
@@ -38,6 +43,10 @@ impl<S: Section> ErasedSection for S {
     fn with_text(&self, file: &str) -> Result<Arc<dyn ErasedSection>, YamlError> {
         let mut blocks: BTreeMap<String, S> = yaml::parse_blocks(file, &|it| it == S::NAME)?;
         Ok(Arc::new(blocks.remove(S::NAME).unwrap_or_default()))
+    }
+
+    fn is_lossy(&self) -> bool {
+        self.tree().is_ok_and(|tree| serde_json::from_value::<S>(tree).ok().as_ref() != Some(self))
     }
 
     fn reloaded(&self) -> &'static [&'static str] {
@@ -77,6 +86,10 @@ impl Sections {
     pub fn read(&mut self, name: &str, file: &str) -> Result<(), YamlError> {
         if let Some(section) = self.0.get_mut(name) {
             *section = section.with_text(file)?;
+            if section.is_lossy() {
+                let (field, problem) = (name.to_owned(), LOSSY.to_owned());
+                return Err(YamlError { field, line: None, problem, snippet: String::new() });
+            }
         }
         Ok(())
     }
@@ -124,7 +137,7 @@ impl Sections {
         secrets.iter().any(|path| secret::may_be_quoted(path, field, &error.problem))
     }
 
-    /// What is wrong with the paths in `RELOADED` and `SECRETS` of `S`.
+    /// What is wrong with the default of `S`, and with the paths in its `RELOADED` and `SECRETS`.
     pub fn mistakes_of<S: Section>() -> impl Iterator<Item = String> {
         // Its default does not show all fields, but the parser knows them.
         let with = |path: &str, value: Value| {
@@ -134,17 +147,10 @@ impl Sections {
         let is_unknown = move |path: &&&str| {
             with(path, Value::Null).is_err_and(|it| it.problem.contains("unknown field"))
         };
-        // Variables and reloads pass a block through its tree.
-        let is_dropped = move |path: &&&str| {
-            let tree = with(path, "a probe".into()).ok().and_then(|it| it.tree().ok());
-            tree.is_some() && tree == S::default().tree().ok()
-        };
         let unknown = S::RELOADED.iter().chain(S::SECRETS).filter(is_unknown);
-        let dropped = S::SECRETS.iter().filter(is_dropped);
         let unknown = unknown.map(|path| format!("the block {} has no field {path}", S::NAME));
-        unknown.chain(
-            dropped.map(|path| format!("the block {} does not serialise a field {path}", S::NAME)),
-        )
+        let lossy = S::default().is_lossy();
+        unknown.chain(lossy.then(|| format!("the default of the block {} {LOSSY}", S::NAME)))
     }
 
     /// Whether `text` names a block that has secrets.

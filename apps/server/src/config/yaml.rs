@@ -68,8 +68,18 @@ pub fn parse(defaults: &NodeConfig, text: &str) -> Result<NodeConfig, YamlError>
             let problem = "is wrong; a secret is not shown".to_owned();
             YamlError { snippet: String::new(), problem, ..error }
         }
-        false => YamlError { snippet: String::new(), ..error },
+        false => without_value_in_name(YamlError { snippet: String::new(), ..error }),
     })
+}
+
+/// Cuts the name of an unknown field where a value may begin. YAML reads `{key:value}` as a name alone.
+fn without_value_in_name(error: YamlError) -> YamlError {
+    let name = error.problem.strip_prefix("unknown field `");
+    let Some(name) = name.and_then(|it| it.split('`').next()) else { return error };
+    let Some(end) = name.find([':', '=', ' ']) else { return error };
+    let block = error.field.split_once(name).map_or(error.field.as_str(), |(block, _)| block);
+    let problem = format!("{} needs a colon and a space before its value", &name[..end]);
+    YamlError { field: block.trim_end_matches('.').to_owned(), problem, ..error }
 }
 
 /// Parses the blocks of a file whose names are `wanted`. `true` and `false` are the only booleans, and unknown fields

@@ -18,7 +18,7 @@ use crate::config::problem::ConfigProblem;
 use crate::config::section::Section;
 
 /// Replication and expiry for each namespace. `default` always exists.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(from = "BTreeMap<String, NamespaceSection>")]
 pub struct NamespacesSection(pub BTreeMap<String, NamespaceSection>);
 

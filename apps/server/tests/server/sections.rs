@@ -92,7 +92,7 @@ fn a_secret_is_shown_nowhere() {
 
 #[test]
 fn a_block_cannot_take_the_name_of_another() {
-    #[derive(Default, Serialize, Deserialize)]
+    #[derive(Default, PartialEq, Serialize, Deserialize)]
     struct Ring {}
     impl Section for Ring {
         const NAME: &'static str = "ring";
@@ -103,7 +103,7 @@ fn a_block_cannot_take_the_name_of_another() {
 
 #[test]
 fn a_secret_that_is_no_field_is_a_mistake() {
-    #[derive(Default, Serialize, Deserialize)]
+    #[derive(Default, PartialEq, Serialize, Deserialize)]
     struct Mail {
         #[serde(skip_serializing_if = "Option::is_none")]
         key: Option<String>,
@@ -118,7 +118,7 @@ fn a_secret_that_is_no_field_is_a_mistake() {
 
 #[test]
 fn a_secret_in_a_list_or_of_the_wrong_type_is_not_shown() {
-    #[derive(Default, Serialize, Deserialize)]
+    #[derive(Default, PartialEq, Serialize, Deserialize)]
     #[serde(default)]
     struct Bank {
         pin: u32,
@@ -138,7 +138,7 @@ fn a_secret_in_a_list_or_of_the_wrong_type_is_not_shown() {
     assert!(shown.contains("bank.branches") && !shown.contains("987654321"), "{shown}");
 }
 
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 struct Account {
     user: String,
@@ -148,7 +148,7 @@ struct Account {
 
 #[test]
 fn a_secret_is_hidden_in_each_entry_of_a_map_and_nothing_else_is() {
-    #[derive(Default, Serialize, Deserialize)]
+    #[derive(Default, PartialEq, Serialize, Deserialize)]
     #[serde(default)]
     struct Mail {
         accounts: BTreeMap<String, Account>,
@@ -173,7 +173,7 @@ fn a_secret_is_hidden_in_each_entry_of_a_map_and_nothing_else_is() {
 
 #[test]
 fn a_secret_in_a_flattened_field_is_not_shown() {
-    #[derive(Default, Serialize, Deserialize)]
+    #[derive(Default, PartialEq, Serialize, Deserialize)]
     struct Mail {
         #[serde(flatten)]
         teams: BTreeMap<String, Vec<Account>>,
@@ -191,26 +191,48 @@ fn a_secret_in_a_flattened_field_is_not_shown() {
 }
 
 #[test]
-fn a_secret_that_a_reload_would_drop_is_a_mistake() {
-    #[derive(Default, Serialize, Deserialize)]
+fn a_field_that_a_reload_would_reset_is_refused() {
+    #[derive(Default, PartialEq, Serialize, Deserialize)]
+    #[serde(default)]
     struct Mail {
-        #[serde(skip_serializing, rename = "key")]
-        _key: String,
+        host: String,
+        #[serde(skip_serializing)]
+        key: String,
+        #[serde(skip_serializing)]
+        pin: u32,
+        relays: Vec<Mail>,
     }
     impl Section for Mail {
         const NAME: &'static str = "mail";
         const SECRETS: &'static [&'static str] = &["key"];
     }
+    let (place, server) = (Place::new(), server().section::<Mail>());
+    for block in ["mail: {key: a-secret}", "mail: {pin: 7}", "mail: {relays: [{pin: 7}]}"] {
+        let (_, said) = place.refusal(server.clone(), block);
+        assert!(said.contains("mail: sets a field that") && !said.contains("-secret"), "{said}");
+    }
+    let node = place.start(server, "mail: {host: a}");
+    place.write("mail: {host: a, pin: 7}");
+    assert!(format!("{:#}", node.reload().unwrap_err()).contains("mail: sets a field that"));
+}
+
+#[test]
+fn a_default_that_a_reload_would_reset_is_a_mistake() {
+    #[derive(Default, PartialEq, Serialize, Deserialize)]
+    struct Mail {
+        #[serde(skip_serializing)]
+        key: String,
+    }
+    impl Section for Mail {
+        const NAME: &'static str = "mail";
+    }
     let (code, said) = Place::new().refusal(server().section::<Mail>(), "");
-    assert!(
-        code == 70 && said.ends_with("the block mail does not serialise a field key"),
-        "{said}"
-    );
+    assert!(code == 70 && said.contains("the default of the block mail sets a field"), "{said}");
 }
 
 #[test]
 fn a_reload_adds_and_removes_a_field_that_is_serialised_only_if_set() {
-    #[derive(Default, Serialize, Deserialize)]
+    #[derive(Default, PartialEq, Serialize, Deserialize)]
     struct Mail {
         #[serde(skip_serializing_if = "Option::is_none")]
         host: Option<String>,
@@ -229,7 +251,7 @@ fn a_reload_adds_and_removes_a_field_that_is_serialised_only_if_set() {
     }
 }
 
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 struct Bank {
     keys: Vec<String>,
@@ -253,6 +275,20 @@ fn a_secret_that_is_a_list_is_hidden_too() {
     let _node = place.start(server().section::<Bank>(), "bank: {keys: [first-secret]}");
     let body = place.client().get("/v1/config").unwrap().body;
     assert!(body.contains("bank.keys") && !body.contains("-secret"), "{body}");
+}
+
+#[test]
+fn a_secret_that_has_run_into_its_name_is_not_shown() {
+    let (place, server) = (Place::new(), server().section::<Bank>());
+    for (block, hint) in [
+        ("bank: {keys:a-secret}", "bank: keys needs a colon and a space"),
+        ("bank: {keys=a-secret}", "bank: keys needs a colon and a space"),
+        ("bank: {keys a-secret}", "bank: keys needs a colon and a space"),
+        ("bank: {kyes: [a-secret]}", "unknown field `kyes`"),
+    ] {
+        let (_, said) = place.refusal(server.clone(), block);
+        assert!(said.contains(hint) && !said.contains("-secret"), "{said}");
+    }
 }
 
 #[test]
