@@ -1,9 +1,9 @@
-//! Packs a link's outgoing messages into as few frames as the limits allow.
+//! Packs a link's outgoing messages into few frames.
 //!
 //! Messages are encoded on arrival into one *open* batch, which [`Packer::pop`] closes. Frames
 //! therefore grow automatically when messages arrive faster than the link sends them, and the
-//! queued size is known exactly. A large message is sent in chunks, with a batch between any two
-//! chunks. Small messages thus overtake it. They also have their own queue limit, however many
+//! queued size is known exactly. A large message is sent in chunks, and the batches that wait go before
+//! each chunk. Small messages thus overtake it. They also have their own queue limit, however many
 //! large messages are waiting.
 //!
 //! Large messages are sent one at a time, so the last one may wait long. While a large response is
@@ -34,6 +34,8 @@ const HEAD_BYTES: usize = 11;
 const OVERHEAD_BYTES: usize = 64;
 /// The initial capacity of an open batch.
 const OPEN_BYTES: usize = 8 * 1024;
+/// A batch of several messages is no larger. The peer sees none of them before the last, and would seem silent until then.
+const BATCH_BYTES_MAX: usize = 64 * 1024;
 /// The in-flight notices are repeated after this many bytes of large messages.
 const NOTICE_BYTES: usize = 4 * 1024 * 1024;
 
@@ -81,7 +83,8 @@ pub struct Packer {
     large_bytes: usize,
     /// Bytes of large messages since the last in-flight notice.
     unnoticed_bytes: usize,
-    is_chunk_next: bool,
+    /// How many more batches go before the next chunk; `None` until they are counted.
+    batches_due: Option<usize>,
     last_stream: u64,
 }
 
@@ -109,7 +112,7 @@ impl Packer {
             large: VecDeque::new(),
             large_bytes: 0,
             unnoticed_bytes: 0,
-            is_chunk_next: false,
+            batches_due: None,
             last_stream: 0,
         }
     }
@@ -193,10 +196,13 @@ impl Packer {
 
     /// The next frame to send, with whatever was added up to now.
     pub fn pop(&mut self) -> Option<RawFrame> {
-        let has_batch = self.open_messages > 0 || !self.closed.is_empty();
-        let takes_chunk = !self.large.is_empty() && (self.is_chunk_next || !has_batch);
-        self.is_chunk_next = !takes_chunk;
-        if takes_chunk { self.pop_chunk() } else { self.pop_batch() }
+        if self.large.is_empty() {
+            return self.pop_batch();
+        }
+        let waiting = self.closed.len() + usize::from(self.open_messages > 0);
+        let most = self.limits.frame_bytes_max.div_ceil(BATCH_BYTES_MAX);
+        self.batches_due = self.batches_due.unwrap_or(waiting.min(most)).checked_sub(1);
+        if self.batches_due.is_some() { self.pop_batch() } else { self.pop_chunk() }
     }
 
     /// The number of queued bytes.
@@ -215,7 +221,8 @@ impl Packer {
     fn has_room(&self, field_bytes: usize, records: usize) -> bool {
         self.open_messages < self.limits.batch_messages_max
             && self.open_records + records <= self.limits.records_max
-            && self.open.len() + field_bytes + CHECKSUM_BYTES <= self.limits.frame_bytes_max
+            && self.open.len() + field_bytes + CHECKSUM_BYTES
+                <= self.limits.frame_bytes_max.min(BATCH_BYTES_MAX)
     }
 
     fn push_large(&mut self, message: wire::Message, notice: Option<wire::Message>) {

@@ -109,6 +109,30 @@ fn small_messages_find_a_gap_between_chunks() {
 }
 
 #[test]
+fn the_peer_gets_the_first_of_many_messages_long_before_the_last() {
+    let limits = WireLimits::default();
+    let mut packer = Packer::new(&limits, NEWEST, QueueLimits::default());
+    for (id, bytes) in (1..).zip([30_000, 30_000, 30_000, 100_000, 1]) {
+        packer.push(execute(id, vec![0; bytes].into())).unwrap();
+    }
+    let frames: Vec<_> = receive(&mut packer, &limits).into_iter().map(|it| it.0).collect();
+    assert_eq!(frames, [0, 0, 1, 2, 3]);
+}
+
+#[test]
+fn batches_go_before_a_chunk_until_they_would_fill_a_frame() {
+    let limits = WireLimits::default();
+    let mut packer = Packer::new(&limits, NEWEST, QueueLimits::default());
+    packer.push(small(0)).unwrap();
+    packer.pop().unwrap();
+    packer.push(execute(0, vec![0; 300_000].into())).unwrap();
+    (1..=200).for_each(|id| packer.push(execute(id, vec![0; 60_000].into())).unwrap());
+    let is_large =
+        |it: &(usize, Message)| matches!(it.1.body, Body::Request { id: RequestId(0), .. });
+    assert_eq!(receive(&mut packer, &limits).iter().position(is_large), Some(2 * 64));
+}
+
+#[test]
 fn large_messages_take_no_room_from_small_ones_nor_the_other_way_round() {
     let room = QueueLimits { small_bytes_max: 15, large_bytes_max: 400 };
     let mut packer = Packer::new(&limits(), NEWEST, room);
