@@ -106,6 +106,14 @@ pub struct Load {
     pub keys: Vec<Bytes>,
 }
 
+impl Load {
+    /// Whether it is for a page of a transfer, and so must not delay the others. Such loads have odd numbers.
+    #[must_use]
+    pub fn is_background(&self) -> bool {
+        self.number % 2 == 1
+    }
+}
+
 /// The answer to a [`Load`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Loaded {

@@ -106,15 +106,18 @@ impl DiskWriter {
         let shows = Arc::clone(&shown);
         let (desk, own) = (WriteQueue(sender.clone()), WriteQueue(sender));
         let loads = reliance == Reliance::WritesAndReads;
-        let loader =
-            loads.then(|| Loader::start(database.begin_index(), &shown, &report)).transpose()?;
+        let start_loaders = || -> io::Result<_> {
+            let tables = database.begin_index();
+            Ok([Loader::start(tables, &shown, &report)?, Loader::start(tables, &shown, &report)?])
+        };
+        let loaders = loads.then(start_loaders).transpose()?;
         let run = move || {
             first(&database, &own);
             let work = WriterState {
                 database: Some(database),
                 durability,
                 may_give_up: reliance == Reliance::BestEffort,
-                loader,
+                loaders,
                 loads: Vec::new(),
                 jobs,
                 is_over: false,
@@ -164,7 +167,8 @@ struct WriterState<R> {
     jobs: Receiver<WriterJob>,
     is_over: bool,
     pending: PendingBatch,
-    loader: Option<Loader>,
+    /// One for commands, and one for the pages of transfers.
+    loaders: Option<[Loader; 2]>,
     /// The loads to start once `pending` is written.
     loads: Vec<(u8, Load)>,
     /// The number of each shard's last pending order.
@@ -251,13 +255,10 @@ impl<R: Fn(WriterReport)> WriterState<R> {
         let Some(database) = &self.database else {
             return;
         };
-        for (shard, Load { number, partition, keys }) in self.loads.drain(..) {
-            let loader = self.loader.as_ref().expect("a node that evicts values relies on reads");
-            loader.load(
-                shard,
-                number,
-                keys.iter().map(|key| database.locate(partition, key)).collect(),
-            );
+        for (shard, load) in self.loads.drain(..) {
+            let loaders = self.loaders.as_ref().expect("a node that evicts values relies on reads");
+            let wanted = load.keys.iter().map(|key| database.locate(load.partition, key)).collect();
+            loaders[usize::from(load.is_background())].load(shard, load.number, wanted);
         }
     }
 

@@ -14,23 +14,14 @@ use crate::log::Extent;
 use crate::tables::SharedTables;
 use crate::{StorageError, StorageStatus, WriterReport, format};
 
-/// The maximum number of concurrent disk reads.
+/// The maximum number of concurrent disk reads of a loader.
 const THREADS: usize = 4;
-/// A load lets others pass after so many reads, so that no command waits for whole pages of a transfer.
-const READS_IN_A_TURN: usize = 8;
 
 /// Threads that read values.
 pub(crate) struct Loader {
-    /// `None` ends a thread.
-    jobs: Sender<Option<Job>>,
+    /// `None` during shutdown.
+    jobs: Option<Sender<(u8, u64, Vec<RecordLocation>)>>,
     threads: Vec<JoinHandle<()>>,
-}
-
-/// A load that has reads left.
-struct Job {
-    shard: u8,
-    loaded: Loaded,
-    wanted: std::vec::IntoIter<RecordLocation>,
 }
 
 /// A record that is to be read.
@@ -47,57 +38,44 @@ impl Loader {
         shown: &Arc<StorageStatus>,
         report: &(impl Fn(WriterReport) + Clone + Send + 'static),
     ) -> io::Result<Self> {
-        let (jobs, queue) = unbounded::<Option<Job>>();
-        let mut loader = Self { jobs, threads: Vec::new() };
-        for _ in 0..THREADS {
-            let (jobs, queue, tables) = (loader.jobs.clone(), queue.clone(), tables.clone());
+        let (sender, jobs) = unbounded::<(u8, u64, Vec<RecordLocation>)>();
+        let spawn = |_| {
+            let (jobs, tables) = (jobs.clone(), tables.clone());
             let (shown, report) = (Arc::clone(shown), report.clone());
-            let run = move || {
-                while let Ok(Some(mut job)) = queue.recv() {
-                    job.take_turn(&tables, &shown);
-                    while job.wanted.len() > 0 && queue.is_empty() {
-                        job.take_turn(&tables, &shown);
-                    }
-                    match job.wanted.len() {
-                        0 => report(WriterReport::Loaded(job.shard, job.loaded)),
-                        _ => _ = jobs.send(Some(job)),
-                    }
+            thread::Builder::new().name("records-load".to_owned()).spawn(move || {
+                for (shard, number, wanted) in jobs {
+                    let load = |it: RecordLocation| {
+                        let read = it.read(&tables);
+                        if let Err(error) = &read
+                            && error.is_damage()
+                        {
+                            tables.note_damage(error);
+                        }
+                        let record = shown.count_load(read)?;
+                        Some(Entry { key: it.key.slice(format::POSITION_BYTES..), record })
+                    };
+                    let records = wanted.into_iter().filter_map(load).collect();
+                    report(WriterReport::Loaded(shard, Loaded { number, records }));
                 }
-            };
-            loader.threads.push(thread::Builder::new().name("records-load".to_owned()).spawn(run)?);
-        }
-        Ok(loader)
+            })
+        };
+        let threads = (0..THREADS).map(spawn).collect::<io::Result<_>>()?;
+        Ok(Self { jobs: Some(sender), threads })
     }
 
     /// Queues the reads for load `number` of `shard`.
     pub fn load(&self, shard: u8, number: u64, wanted: Vec<RecordLocation>) {
-        let loaded = Loaded { number, records: Vec::new() };
         // Panics in the threads have already been reported.
-        let _ = self.jobs.send(Some(Job { shard, loaded, wanted: wanted.into_iter() }));
+        let _ = self.jobs.as_ref().map(|jobs| jobs.send((shard, number, wanted)));
     }
 }
 
 impl Drop for Loader {
     /// Waits for the threads, which keep the tables open.
     fn drop(&mut self) {
-        self.threads.iter().for_each(|_| _ = self.jobs.send(None));
+        self.jobs = None;
         for thread in self.threads.drain(..) {
             let _ = thread.join();
-        }
-    }
-}
-
-impl Job {
-    fn take_turn(&mut self, tables: &SharedTables, shown: &StorageStatus) {
-        for location in self.wanted.by_ref().take(READS_IN_A_TURN) {
-            let read = location.read(tables);
-            if let Err(error) = &read
-                && error.is_damage()
-            {
-                tables.note_damage(error);
-            }
-            let key = location.key.slice(format::POSITION_BYTES..);
-            self.loaded.records.extend(shown.count_load(read).map(|record| Entry { key, record }));
         }
     }
 }

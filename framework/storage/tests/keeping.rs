@@ -370,31 +370,28 @@ fn put(keeper: &DiskWriter, changes: Vec<Change>) {
 }
 
 #[test]
-fn a_short_load_passes_a_long_one() {
+fn the_load_of_a_command_does_not_wait_for_pages() {
     let folder = tempfile::tempdir().unwrap();
     let mut database = open(folder.path());
     database.begin(NODE, false, false).unwrap();
-    let ((park, parked), (send, loads), (kept, numbers)) = (sync_channel(0), channel(), channel());
+    let ((park, parked), (send, loads)) = (sync_channel(0), channel());
     let report = move |report| match report {
-        WriterReport::Loaded(_, loaded) if loaded.number == 0 => _ = park.send(()),
-        WriterReport::Loaded(_, loaded) => _ = send.send((loaded.number, loaded.records.len())),
-        WriterReport::Persisted(shard, number) => _ = kept.send((shard, number)),
+        WriterReport::Loaded(_, loaded) if loaded.number == 1 => _ = park.send(()),
+        WriterReport::Loaded(_, loaded) => _ = send.send(loaded.records.len()),
         _ => {}
     };
     let reliance = Reliance::WritesAndReads;
     let keeper =
         DiskWriter::start(database, Durability::Never, reliance, |_, _| {}, report).unwrap();
-    keep(&keeper, &numbers, 1, vec![record(1, "a", Some("v"))]);
-    // The first four occupy all threads, until one is let go.
-    for (number, keys) in [(0, 1), (0, 1), (0, 1), (0, 1), (1, 100), (2, 1)] {
-        let keys = vec![Bytes::from_static(b"a"); keys];
+    put(&keeper, vec![record(1, "a", Some("v"))]);
+    // Each page occupies its thread until the test is over.
+    for number in [1; 20].into_iter().chain([2]) {
+        let keys = vec![Bytes::from_static(b"a")];
         keeper.desk().load(0, Load { number, partition: PartitionId(1), keys });
     }
-    (2..4).for_each(|number| keep(&keeper, &numbers, number, vec![record(1, "b", Some("v"))]));
-    parked.recv_timeout(SOON).unwrap();
-    let done = [(); 2].map(|()| loads.recv_timeout(SOON));
+    let loaded = loads.recv_timeout(SOON);
     drop(parked);
-    assert_eq!(done, [Ok((2, 1)), Ok((1, 100))]);
+    assert_eq!(loaded, Ok(1));
 }
 
 #[test]

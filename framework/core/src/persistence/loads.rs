@@ -49,6 +49,8 @@ pub(super) struct Loads {
     pub pages: PageLoads,
     /// The keys pinned by the request being resumed. They stay pinned if it waits again.
     resumed: Vec<Bytes>,
+    /// Whether that request [is overrun](Waiting::is_overrun).
+    is_resumed_overrun: bool,
     /// When the disk has stalled, unless it answers before.
     stalls_at: Option<Instant>,
     is_stalled: bool,
@@ -59,6 +61,8 @@ pub(super) struct Waiting {
     pinned: Vec<Bytes>,
     /// The number of disk partitions that have still to answer.
     unanswered: usize,
+    /// Whether it is a page, and more was written meanwhile than it may pin. It then does not wait again, but is refused.
+    is_overrun: bool,
 }
 
 impl Persistence {
@@ -67,7 +71,7 @@ impl Persistence {
         // The other owners can execute such a write, so it need not wait for this disk.
         let is_write =
             matches!(input, replica::In::ExecuteAndReplicate { leader: Leader::Writer, .. });
-        !is_write && self.loads.waiting.len() < WAITING_MAX
+        !is_write && !self.loads.is_resumed_overrun && self.loads.waiting.len() < WAITING_MAX
     }
 
     /// Decides whether the values of `request` are loaded now.
@@ -96,15 +100,17 @@ impl Persistence {
         let waits_again = !pinned.is_empty();
         let task = task_id(&request.input).filter(|_| waits_again);
         pinned.extend_from_slice(&keys);
-        self.loads.last += 1;
-        let number = self.loads.last;
+        let is_page = request.is_page();
+        self.loads.last += 2;
+        let number = self.loads.last + u64::from(is_page);
         let mut by_disk_partition = BTreeMap::<_, Vec<_>>::new();
         for key in keys {
             let disk_partition = self.layout.partition_of(apps, partition, &key);
             by_disk_partition.entry(disk_partition).or_default().push(key);
         }
-        let waiting = Waiting { request, pinned, unanswered: by_disk_partition.len() };
-        if waiting.request.is_page() {
+        let waiting =
+            Waiting { request, pinned, unanswered: by_disk_partition.len(), is_overrun: false };
+        if is_page {
             let store = replicas.get(partition).expect("it asks for the load");
             self.loads.pages.begin(number, waiting, store, waits_again);
         } else {
@@ -134,19 +140,20 @@ impl Persistence {
         if waiting.unanswered > 0 {
             return None;
         }
-        let Waiting { request, pinned, .. } =
+        let Waiting { request, pinned, is_overrun, .. } =
             loads.waiting.remove(&number).or_else(|| loads.pages.end(number))?;
         let is_evicted =
             |key: &Bytes| store.table().get(key).is_some_and(|it| it.cached().is_none());
         let has_failed = pinned.iter().any(is_evicted);
         self.touch(request.partition);
-        self.loads.resumed = pinned;
+        (self.loads.resumed, self.loads.is_resumed_overrun) = (pinned, is_overrun);
         Some((request, has_failed))
     }
 
     /// Unpins the values of the request that was resumed, unless it waits again.
     pub fn unpin_resumed(&mut self, partition: PartitionId) {
         let pinned = std::mem::take(&mut self.loads.resumed);
+        self.loads.is_resumed_overrun = false;
         self.cache().unpin(partition, &pinned);
     }
 

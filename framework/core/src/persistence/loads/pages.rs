@@ -4,7 +4,7 @@
 //! the others queue here, where they pin nothing and delay no command. A page that is asked for again takes the place of
 //! the first request, and its answer comes no later for that.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 use bytes::Bytes;
 
@@ -27,10 +27,17 @@ pub(in crate::persistence) struct PageLoads {
 struct Loading {
     number: u64,
     waiting: Waiting,
-    /// That of its pinned records.
+    /// That of the records that it had pinned when the load began.
     weight: usize,
-    /// Whether records have entered the page during an earlier load.
-    grows: bool,
+    /// `None` during its first load, after which most pages are whole.
+    written: Option<Written>,
+}
+
+/// The values that were written to a page's partition during its load, and stay in memory for it.
+#[derive(Default)]
+struct Written {
+    keys: BTreeSet<Bytes>,
+    weight: usize,
 }
 
 /// A transfer, which has one page in flight at a time.
@@ -103,10 +110,15 @@ impl PageLoads {
         if self.has_room() { self.queued.pop_front() } else { None }
     }
 
-    /// Notes the load `number` of a page of `store`. It `grows` if the page has waited before.
-    pub fn begin(&mut self, number: u64, waiting: Waiting, store: &ReplicaStore, grows: bool) {
+    /// Notes the load `number` of a page of `store`. It may not be its first.
+    pub fn begin(&mut self, number: u64, waiting: Waiting, store: &ReplicaStore, is_again: bool) {
         let weight = waiting.pinned.iter().map(|key| weight_of(store, key)).sum();
-        self.loading.push(Loading { number, waiting, weight, grows });
+        self.loading.push(Loading {
+            number,
+            waiting,
+            weight,
+            written: is_again.then(Written::default),
+        });
     }
 
     pub fn get_mut(&mut self, number: u64) -> Option<&mut Waiting> {
@@ -122,26 +134,28 @@ impl PageLoads {
         self.loading.drain(..).map(|it| it.waiting.request).chain(self.queued.drain(..))
     }
 
-    /// Has the growing pages of `partition` `pin` the keys that were just `written`. Each load would otherwise be
-    /// followed by one for the values that were written and evicted meanwhile, and the last page would never be whole.
+    /// Has the pages of `partition` that are loaded again `pin` the `keys` that were just written. Each load would otherwise
+    /// be followed by one for the values that were written and evicted meanwhile, and the last page would never be whole.
     #[inline]
     pub fn keep_written<'a>(
         &mut self,
         (partition, store): (PartitionId, &ReplicaStore),
-        written: impl Iterator<Item = &'a Bytes> + Clone,
+        keys: impl Iterator<Item = &'a Bytes> + Clone,
         mut pin: impl FnMut(&Bytes),
     ) {
         let is_cached =
             |key: &&Bytes| store.table().get(key).is_some_and(|it| it.cached().is_some());
-        let pages = self.loading.iter_mut();
-        for page in pages.filter(|it| it.grows && it.waiting.request.partition == partition) {
-            for key in written.clone().filter(is_cached) {
-                if page.weight >= WEIGHT_MAX {
-                    break;
+        let pages = self.loading.iter_mut().filter(|it| it.waiting.request.partition == partition);
+        for Loading { waiting, written, .. } in pages {
+            let Some(written) = written else { continue };
+            for key in keys.clone().filter(is_cached) {
+                if written.weight >= WEIGHT_MAX {
+                    waiting.is_overrun |= !written.keys.contains(key);
+                } else if written.keys.insert(key.clone()) {
+                    written.weight += weight_of(store, key);
+                    waiting.pinned.push(key.clone());
+                    pin(key);
                 }
-                page.weight += weight_of(store, key);
-                page.waiting.pinned.push(key.clone());
-                pin(key);
             }
         }
     }
@@ -151,4 +165,29 @@ impl PageLoads {
 fn weight_of(store: &ReplicaStore, key: &[u8]) -> usize {
     let bytes = store.table().get(key).map_or(0, |record| bytes_of(key, record));
     bytes.max(PAGE_BYTES_MAX / PAGE_RECORDS_MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::id::Epoch;
+
+    fn delivery(peer: u64) -> SuspendedRequest {
+        let wanted = TransferRequest::Give { keys: Vec::new() };
+        let input = replica::In::TransferRequest { to: Seat(peer), id: RequestId(peer), wanted };
+        SuspendedRequest { partition: PartitionId(0), layout_epoch: Epoch(1), input }
+    }
+
+    #[test]
+    fn deliveries_queue_in_their_order_and_none_is_left_behind() {
+        let mut pages = PageLoads::default();
+        let waiting =
+            Waiting { request: delivery(0), pinned: Vec::new(), unanswered: 1, is_overrun: false };
+        pages.loading.push(Loading { number: 1, waiting, weight: WEIGHT_MAX, written: None });
+        (1..4).for_each(|peer| assert!(matches!(pages.admit(delivery(peer)), Admission::Queued)));
+        pages.end(1);
+        let id = |request: SuspendedRequest| request.page().unwrap().1.0;
+        assert_eq!(pages.next().map(id), Some(1));
+        assert_eq!(pages.take_all().map(id).collect::<Vec<_>>(), [2, 3]);
+    }
 }

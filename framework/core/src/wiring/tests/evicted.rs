@@ -33,7 +33,13 @@ struct World {
 
 impl World {
     fn with_cache(bytes_max: u64) -> Self {
+        Self::with_partitions(1, bytes_max)
+    }
+
+    fn with_partitions(count: u32, bytes_max: u64) -> Self {
+        let ring = sample::ring_of(count, &["a"]);
         let shard = Shard::new(ShardSettings {
+            partitions: ring.partitions(),
             node: NodeId::default(),
             durability: Some(Durability::Written),
             cache_bytes_max: Some(bytes_max),
@@ -43,7 +49,7 @@ impl World {
             Default::default();
         let mut world =
             Self { shard, now, disk, is_disk_full, loads, loaded, callers, replies, responses };
-        world.tell(ShardIn::View(View { ring: Some(sample::ring(&["a"])), ..View::default() }));
+        world.tell(ShardIn::View(View { ring: Some(ring), ..View::default() }));
         world
     }
 
@@ -93,7 +99,7 @@ impl World {
                     message: Message { body: Body::Response { id, response }, .. },
                     ..
                 } => {
-                    let number = (0..).find(|it| page_id(*it) == id).unwrap();
+                    let number = (0..).find(|it| page_id(*it) == id.in_background()).unwrap();
                     assert_eq!(self.responses.insert(number, response), None);
                 }
                 ShardOut::Report(_) => {}
@@ -289,6 +295,10 @@ fn few_pages_are_read_at_once_and_a_command_waits_for_no_more() {
     (0..20).for_each(|peer| world.ask_page(peer, peer, copy(0)));
     assert_eq!(world.loads.len(), 4);
     world.ask(&get("k"));
+    let is_background = |it: &Loaded| {
+        Load { number: it.number, partition: PartitionId(0), keys: Vec::new() }.is_background()
+    };
+    assert!(world.loads.iter().map(is_background).eq([true, true, true, true, false]));
     (0..5).for_each(|_| world.load_one());
     assert_eq!(world.replies, [Ok(Some(5))]);
     world.load_all();
@@ -325,18 +335,38 @@ fn a_page_ends_although_a_key_enters_it_during_each_load() {
     assert_eq!((records.len(), world.shard.stats().cached_bytes), (3, 0));
 }
 
-#[test]
-fn a_page_whose_load_hangs_keeps_only_so_many_written_values_in_memory() {
+/// A shard whose only page is being loaded for the second time.
+fn with_page_loaded_again() -> World {
     let mut world = World::cold();
     world.ask_page(1, 1, copy(0));
     world.ask(&set("l", 1));
     world.load_one();
-    let mut write = |keys: std::ops::Range<usize>| {
-        keys.for_each(|at| world.ask(&set(&at.to_string(), 1)));
+    world
+}
+
+#[test]
+fn a_hot_key_takes_only_one_of_its_pins() {
+    let mut world = with_page_loaded_again();
+    (0..5 * PAGE_RECORDS_MAX).for_each(|_| world.ask(&set("l", 2)));
+    world.ask(&set("a", 1));
+    world.load_one();
+    assert_eq!(world.answered(), [1]);
+}
+
+#[test]
+fn a_page_keeps_only_so_many_written_values_and_then_begins_anew() {
+    let mut world = with_page_loaded_again();
+    let mut write = |lengths: std::ops::Range<usize>| {
+        lengths.rev().for_each(|length| world.ask(&set(&"a".repeat(length), 1)));
         world.shard.stats().cached_bytes
     };
-    let full = 4 * PAGE_RECORDS_MAX;
-    assert_eq!(write(0..full), write(full..2 * full));
+    assert_eq!(write(32_000..32_040), write(31_000..31_040));
+    world.load_one();
+    assert_eq!(world.responses[&1], Response::Refused(Refusal::Overloaded));
+    assert_eq!(world.shard.stats().cached_bytes, 0);
+    world.ask_page(1, 2, copy(0));
+    world.load_all();
+    assert_eq!(world.answered(), [2]);
 }
 
 #[test]
@@ -347,4 +377,62 @@ fn a_disk_that_takes_long_for_a_page_has_not_stalled() {
     let ask = sample::ask(Plan::change(3), &Note::Add("l".into(), 1));
     world.tell(ShardIn::Ask { caller: CallerId(10), ask });
     assert_eq!(world.replies, [Ok(Some(1))]);
+}
+
+fn fetch(keys: &[&str]) -> Request {
+    let keys = keys.iter().map(|key| sample::entry(key, 1, 1).key).collect();
+    Request::Fetch { partition: PartitionId(0), keys }
+}
+
+#[test]
+fn the_transfers_of_one_peer_leave_each_other_alone() {
+    let mut world = World::with_partitions(2, 0);
+    let keys: Vec<_> = (0..30).map(|at| at.to_string()).collect();
+    let write =
+        |world: &mut World, keys: &[String]| keys.iter().for_each(|it| world.ask(&set(it, 1)));
+    write(&mut world, &keys[..10]);
+    let pull = fetch(&keys.iter().map(String::as_str).collect::<Vec<_>>());
+    (1..).zip([copy(0), copy(1), pull]).for_each(|(number, page)| world.ask_page(1, number, page));
+    write(&mut world, &keys[10..20]);
+    world.load_one();
+    write(&mut world, &keys[20..]);
+    world.load_all();
+    assert_eq!((world.answered(), world.shard.stats().cached_bytes), (vec![1, 2, 3], 0));
+}
+
+#[test]
+fn the_fetches_of_read_repairs_are_no_pages() {
+    let mut world = World::cold();
+    for number in [1, 2] {
+        let message = request(RequestId::new(ActorId::Shard(0), number), fetch(&["k"]));
+        world.tell(ShardIn::Peer { from: Seat(1), message });
+    }
+    world.load_all();
+    assert_eq!(world.answered(), [1, 2]);
+}
+
+#[test]
+fn few_pages_of_large_records_are_read_at_once() {
+    let mut world = World::with_cache(0);
+    (0..9).for_each(|at| world.ask(&set(&"k".repeat(32_000 + at), 1)));
+    (0..20).for_each(|peer| world.ask_page(peer, peer, copy(0)));
+    assert_eq!(world.loads.len(), 4);
+}
+
+#[test]
+fn a_page_keeps_no_written_values_during_its_first_load() {
+    let mut world = World::cold();
+    world.ask_page(1, 1, copy(0));
+    world.ask(&set("l", 1));
+    assert_eq!(world.shard.stats().cached_bytes, 0);
+}
+
+#[test]
+fn a_page_that_has_grown_does_not_queue_again() {
+    let mut world = World::with_full_page();
+    world.ask_page(9, 9, fetch(&["k", "l"]));
+    (0..4).for_each(|peer| world.ask_page(peer, peer, copy(0)));
+    world.ask(&set("l", 1));
+    world.load_one();
+    assert_eq!(world.loads.len(), 5);
 }
