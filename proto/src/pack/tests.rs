@@ -129,7 +129,8 @@ fn batches_go_before_a_chunk_until_they_would_fill_a_frame() {
     (1..=200).for_each(|id| packer.push(execute(id, vec![0; 60_000].into())).unwrap());
     let is_large =
         |it: &(usize, Message)| matches!(it.1.body, Body::Request { id: RequestId(0), .. });
-    assert_eq!(receive(&mut packer, &limits).iter().position(is_large), Some(2 * 64));
+    // Its head is a chunk of its own, so it has three.
+    assert_eq!(receive(&mut packer, &limits).iter().position(is_large), Some(3 * 64));
 }
 
 #[test]
@@ -220,4 +221,16 @@ fn a_chunk_must_fit_into_a_frame() {
         NEWEST,
         QueueLimits::default(),
     );
+}
+
+#[test]
+fn a_steady_flow_of_small_messages_takes_turns_with_the_chunks() {
+    let limits = WireLimits::default();
+    let mut packer = Packer::new(&limits, NEWEST, QueueLimits::default());
+    packer.push(execute(0, vec![0; 300_000].into())).unwrap();
+    let is_chunk = [1, 2, 3, 4].map(|id| {
+        packer.push(small(id)).unwrap();
+        matches!(Frame::decode(packer.pop().unwrap(), NEWEST, &limits), Ok(Frame::Chunk(_)))
+    });
+    assert_eq!(is_chunk, [false, true, false, true]);
 }

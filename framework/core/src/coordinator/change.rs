@@ -237,6 +237,7 @@ impl Coordinator {
                     self.counters.batches += u64::from(has_writes);
                     self.unconfirmed.written(now, id, (partition, &replicas, None), tally, out);
                 }
+                proposers::Out::Sends { bytes } => self.contacts.note_proposal(now, bytes),
                 proposers::Out::HeldUp { id, span } => self.say_held_up(now, id, span, out),
                 proposers::Out::Ended { id, outcome, was_proposed } => {
                     if let Some(mut op) = self.remove(id) {

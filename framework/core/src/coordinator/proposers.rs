@@ -87,6 +87,8 @@ pub(super) enum Out {
         tally: Tally,
         has_writes: bool,
     },
+    /// A round sends records of so many bytes to each acceptor. Small ones are not reported.
+    Sends { bytes: u64 },
     /// A command waits for a round that moves large records, which may take so long.
     HeldUp { id: RequestId, span: Duration },
     /// The proposer is done with a command.

@@ -41,9 +41,15 @@ const COPY_SHARE_MIN: Duration = Duration::from_millis(2);
 const COPY_SHARE_TIMES: u64 = 8;
 /// How far a burst of copies may run ahead of that pace.
 const COPIES_AHEAD_MAX: Duration = Duration::from_millis(64);
+/// A node that proposes more than its links are taken to carry has fast links, and no longer a backlog than this.
+const PROPOSING_AHEAD_MAX: Duration = Duration::from_secs(2);
 
 /// When the owners that changes were handed to last answered anything.
-pub(super) struct Contacts(AHashMap<Seat, Contact>);
+pub(super) struct Contacts {
+    by_seat: AHashMap<Seat, Contact>,
+    /// Until when this node's proposals may fill its links, with the changes that it hands over queued among them.
+    proposing_until: Instant,
+}
 
 #[derive(Clone, Copy, Default)]
 struct Contact {
@@ -71,15 +77,22 @@ impl Contact {
 
 impl Contacts {
     pub fn new(seat: Seat) -> Self {
-        Self(AHashMap::with_hasher(ahash::RandomState::with_seeds(seat.0, 0, 0, 0)))
+        let by_seat = AHashMap::with_hasher(ahash::RandomState::with_seeds(seat.0, 0, 0, 0));
+        Self { by_seat, proposing_until: Instant::default() }
     }
 
-    /// Notes an answer of `seat`. Only one that `is_awaited` shows that it is at work.
+    /// Notes that this node proposes records of so many `bytes`.
+    pub fn note_proposal(&mut self, now: Now, bytes: u64) {
+        let until = self.proposing_until.max(now.tick) + transfer_time(bytes);
+        self.proposing_until = until.min(now.tick + PROPOSING_AHEAD_MAX);
+    }
+
+    /// Notes an answer of `seat`. Only one that `is_awaited` shows that it is at work, unless the links may be full.
     #[inline]
     pub fn hear(&mut self, now: Now, seat: Seat, is_awaited: impl FnOnce() -> bool) {
-        if let Some(contact) = self.0.get_mut(&seat) {
+        if let Some(contact) = self.by_seat.get_mut(&seat) {
             contact.avoided_until = Instant::default();
-            if is_awaited() {
+            if now.tick < self.proposing_until || is_awaited() {
                 contact.heard_at = now.tick;
             }
         }
@@ -87,15 +100,15 @@ impl Contacts {
 
     /// Drops the contacts for which `is_peer` does not hold.
     pub fn retain(&mut self, is_peer: impl Fn(Seat) -> bool) {
-        self.0.retain(|seat, _| is_peer(*seat));
+        self.by_seat.retain(|seat, _| is_peer(*seat));
     }
 
     fn of(&mut self, seat: Seat) -> &mut Contact {
-        self.0.entry(seat).or_default()
+        self.by_seat.entry(seat).or_default()
     }
 
     fn is_avoided(&self, now: Now, seat: Seat) -> bool {
-        self.0.get(&seat).is_some_and(|contact| contact.avoided_until > now.tick)
+        self.by_seat.get(&seat).is_some_and(|contact| contact.avoided_until > now.tick)
     }
 }
 

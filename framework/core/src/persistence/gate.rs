@@ -174,6 +174,8 @@ fn waits_for(message: &HeldMessage) -> WaitsFor {
             ..
         }) => match response {
             Response::Forwarded(_) | Response::Refused(_) => WaitsFor::Nothing,
+            // It must be ahead of the records that it announces.
+            Response::Alive { held_up_ms: 1.., .. } => WaitsFor::Nothing,
             Response::Voted(_) if crate::planted!("promise-before-disk") => WaitsFor::Nothing,
             Response::Summarized(_) | Response::Fetched { .. } => WaitsFor::Persisted,
             _ if id.is_background() => WaitsFor::Synced,
@@ -266,6 +268,14 @@ mod tests {
             pass(&mut gate, true, vec![send(request), HeldMessage::Out(reply)]),
             "1! word word"
         );
+    }
+
+    #[test]
+    fn so_does_the_notice_of_large_records() {
+        let mut gate = DurabilityGate::new(Durability::Synced);
+        let response = Response::Alive { wall: None, tick: None, held_up_ms: 1 };
+        let notice = send(Body::Response { id: RequestId(1), response });
+        assert_eq!(pass(&mut gate, true, vec![notice]), "1! word");
     }
 
     #[test]

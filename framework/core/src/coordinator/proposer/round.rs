@@ -25,6 +25,8 @@ const ASK_AGAIN_AFTER: Duration = Duration::from_millis(250);
 /// A bulky request is sent again only each so many times. It may wait behind others like it, and a copy
 /// would add to that queue.
 const BULKY_AGAIN_EVERY: u32 = 8;
+/// From this size on, many rounds together may fill a link.
+const REPORTED_FROM_BYTES: u64 = 2 << 10;
 /// From this size on, a round may outlast the patience of the nodes that have handed over its commands.
 const HOLDS_UP_FROM_BYTES: u64 = 256 << 10;
 
@@ -76,9 +78,13 @@ impl Proposer {
 
     /// Runs before the records are sent, since they may fill the links. The time allows for one copy to each other acceptor.
     fn announce_if_large(&mut self, cx: &mut Context<'_>) {
-        let Some(round) = self.round.as_mut().filter(|it| it.bytes >= HOLDS_UP_FROM_BYTES) else {
+        let Some(round) = self.round.as_mut().filter(|it| it.bytes >= REPORTED_FROM_BYTES) else {
             return;
         };
+        cx.out.push(Out::Sends { bytes: round.bytes });
+        if round.bytes < HOLDS_UP_FROM_BYTES {
+            return;
+        }
         let others = self.replicas.len() as u64 - 1;
         round.holds_up_until = Some(cx.now.tick + transfer_time(others * round.bytes));
         for command in self.commands() {

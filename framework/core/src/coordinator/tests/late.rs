@@ -35,6 +35,21 @@ impl World {
         self.pass(millis(ms));
     }
 
+    /// The primary says that large records hold up the change that it got as the `nth`.
+    fn hold_up(&mut self, nth: usize, held_up_ms: u32) {
+        let response = Response::Alive { wall: None, tick: Some(self.now.tick), held_up_ms };
+        self.tell(In::Answer { from: self.owner(0), id: self.sent[nth].1, response });
+    }
+
+    /// The milliseconds until the `nth` change goes to another owner.
+    fn wait_for_detour(&mut self, nth: usize) -> Option<u64> {
+        let (primary, id, _) = self.sent[nth];
+        (1..1_000).find(|_| {
+            self.pass(millis(1));
+            self.sent.iter().any(|it| it.0 != primary && it.1 == id)
+        })
+    }
+
     /// The owner `index` finds no quorum for the change.
     fn fail_at(&mut self, index: usize, may_have_happened: bool) {
         let failure = not_met(1, may_have_happened).unwrap_err();
@@ -162,6 +177,28 @@ fn large_records_hold_up_the_other_changes_at_that_owner_until_theirs_is_answere
         }
         assert!(is_detoured(&world));
     }
+}
+
+#[test]
+fn a_shorter_hold_does_not_end_a_longer_one() {
+    for (second, watched) in [(0, 0), (1, 2)] {
+        let mut world = World::at(3);
+        (0..3).for_each(|_| world.ask(Plan::change(3), &set("k", 1)));
+        world.hold_up(0, 300);
+        world.hold_up(second, 100);
+        assert_eq!(world.wait_for_detour(watched), Some(425), "{second}");
+    }
+}
+
+#[test]
+fn a_hold_that_has_ended_early_gives_way_to_a_shorter_one() {
+    let mut world = World::at(3);
+    (0..3).for_each(|_| world.ask(Plan::change(3), &set("k", 1)));
+    world.hold_up(0, 300);
+    let response = Response::Forwarded(Ok(crate::app::encode(&Some(1_u64))));
+    world.tell(In::Answer { from: world.owner(0), id: world.sent[0].1, response });
+    world.hold_up(1, 200);
+    assert_eq!(world.wait_for_detour(2), Some(325));
 }
 
 #[test]
