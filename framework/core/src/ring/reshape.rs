@@ -28,6 +28,7 @@
 //!
 //! The last step of each goal is an ordinary move that spreads the partitions evenly again.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::actor::Wall;
@@ -40,14 +41,29 @@ impl Ring {
     /// This first ring, with the `configured` namespaces.
     #[must_use]
     pub fn founded_as(self, configured: &Definitions) -> Self {
+        self.with(self.parts_with(configured, self.epoch()))
+    }
+
+    /// The next ring, with the `configured` namespaces of an app that the cluster was not founded with.
+    pub(crate) fn adopting(
+        &self,
+        now: Wall,
+        configured: &Definitions,
+        agreed: BTreeSet<String>,
+    ) -> Self {
+        let parts = self.parts_with(configured, self.epoch().next());
+        self.succeed(now, Parts { agreed, reason: Reason::Defined, ..parts })
+    }
+
+    fn parts_with(&self, configured: &Definitions, since: Epoch) -> Parts {
         let mut parts = self.to_parts();
         let mut all = self.adopted(configured);
         for (adopted, configured) in all.values_mut().zip(configured.values()) {
-            adopted.logged_since = configured.logged_since.min(parts.epoch);
+            adopted.logged_since = configured.logged_since.min(since);
         }
         parts.shape.definitions = Some(Arc::new(all));
-        parts.shape.defined_at = parts.epoch;
-        self.with(parts)
+        parts.shape.defined_at = since;
+        parts
     }
 
     /// The ring in which the namespace `name` has the definition `to`, or is gone. A ring without

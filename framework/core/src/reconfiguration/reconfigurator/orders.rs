@@ -81,9 +81,10 @@ impl Reconfigurator {
             _ if self.is_sidecar() => Err(OrderRefused::Sidecar),
             true => Err(OrderRefused::Nothing),
             false if ring.is_paused() => Err(OrderRefused::Busy),
-            false => self
-                .check_wire(ring, FEATURE_LEVEL)
-                .map(|()| ring.finalize(now.wall).leaving_unagreed(self.of_apps(ring)).into()),
+            false => self.check_wire(ring, FEATURE_LEVEL).map(|()| {
+                let of_files = self.definitions.keys().filter(|_| ring.definitions().is_none());
+                ring.finalize(now.wall).leaving_unagreed(self.of_apps(ring).chain(of_files)).into()
+            }),
         });
         self.propose_for(now, caller, result, out);
     }
@@ -232,8 +233,23 @@ impl Reconfigurator {
     /// The agreed namespaces of the next ring, if this member has an app that the cluster was not founded with.
     pub(super) fn with_new_apps(&self, ring: &Ring) -> Option<BTreeSet<String>> {
         let mut new = self.of_apps(ring).filter(|name| ring.is_unchosen(name)).peekable();
-        let is_due = new.peek().is_some() && ring.member(self.seat).is_some();
+        let has_new = new.peek().is_some() || self.has_first_definitions(ring);
+        let is_due = has_new && ring.member(self.seat).is_some();
         is_due.then(|| new.chain(ring.agreed()).cloned().collect())
+    }
+
+    /// The ring with those `agreed` namespaces. If it has the first definitions too, no node goes by its own file.
+    pub(super) fn add_apps(&self, now: Now, ring: &Ring, agreed: BTreeSet<String>) -> Ring {
+        match self.has_first_definitions(ring) {
+            true => ring.adopting(now.wall, &self.definitions, agreed),
+            false => ring.agree_on(now.wall, agreed),
+        }
+    }
+
+    /// Whether this node's apps define namespaces, and the cluster has never had one of them.
+    fn has_first_definitions(&self, ring: &Ring) -> bool {
+        let is_first = ring.definitions().is_none() && !self.definitions.is_empty();
+        is_first && self.definitions.keys().all(|name| ring.is_unchosen(name))
     }
 
     fn leave(&mut self, now: Now, out: &mut Outbox<Out>) -> Result<Epoch, OrderRefused> {

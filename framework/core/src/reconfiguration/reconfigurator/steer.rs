@@ -344,7 +344,7 @@ impl Reconfigurator {
             }
             What::Lapse(away) => Ok(self.ring().expect("they are members").lapse(now.wall, away)),
             What::Agree(agreed) => {
-                Ok(self.ring().expect("it lacks one").agree_on(now.wall, agreed.clone()))
+                Ok(self.add_apps(now, self.ring().expect("it lacks one"), agreed.clone()))
             }
             What::Elect(voters) => {
                 Ok(self.ring().expect("they are members").elect(now.wall, voters.clone()))

@@ -94,6 +94,38 @@ fn the_namespaces_of_a_store_that_is_added_become_agreed() {
 }
 
 #[test]
+fn the_first_member_with_an_added_store_defines_its_namespaces_for_all() {
+    for is_agreed in [true, false] {
+        let mut nodes = founded(FEATURE_LEVEL);
+        configure(&mut nodes, "carts");
+        nodes.agreed.retain(|name| is_agreed || name == "old");
+        let since = if is_agreed { Definition::FROM_NOW } else { Epoch::NONE };
+        nodes.definitions.values_mut().for_each(|it| (it.n, it.logged_since) = (2, since));
+        restart(&mut nodes, &["a"]);
+        let first = nodes.ring("b").definitions().cloned();
+        configure(&mut nodes, "carts");
+        configure(&mut nodes, "orders");
+        restart(&mut nodes, &["b", "c"]);
+        let defined = nodes.ring("b").definitions().unwrap();
+        assert_eq!(Some(defined), first.as_ref());
+        assert_eq!((defined["carts"].n, defined["carts"].is_logged()), (2, is_agreed));
+        assert_eq!(agreed(&nodes).contains(&"carts"), is_agreed);
+    }
+}
+
+#[test]
+fn an_upgraded_cluster_goes_on_with_the_namespaces_of_its_files() {
+    let mut nodes = founded(FEATURE_LEVEL - 1);
+    configure(&mut nodes, "carts");
+    nodes.agreed.remove("carts");
+    nodes.wire = FEATURE_LEVEL;
+    restart(&mut nodes, &NAMES);
+    nodes.tell(seat("a"), ControlIn::Finalize { caller: CallerId(0) });
+    nodes.pass(Duration::from_secs(20));
+    assert!(nodes.ring("b").is_finalized() && nodes.ring("b").definitions().is_none());
+}
+
+#[test]
 fn an_upgrade_changes_the_consistency_of_no_namespace_of_a_configuration() {
     let mut nodes = founded(FEATURE_LEVEL - 1);
     configure(&mut nodes, "carts");
