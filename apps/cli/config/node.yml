@@ -2,7 +2,7 @@
 #
 # Omitted fields have the values shown here. Environment variables override this file. A field's
 # variable is PEER_RING_ plus its path in upper case, joined by "_", so listen.peers is
-# PEER_RING_LISTEN_PEERS. Strings are taken literally. Other values are parsed as YAML: a list is
+# PEER_RING_LISTEN_PEERS. Strings need no quotes. Other values are parsed as YAML: a list is
 # [a, b], no value is null, and one variable can hold a whole block, such as PEER_RING_NAMESPACES.
 # PEER_RING_NAMESPACES_DEFAULT_N sets n of one namespace. Any namespace other than default must be
 # defined in this file. In the variable, - and . in its name become _.

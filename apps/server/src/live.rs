@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::sync::watch;
 
+use crate::config::discovery::HIDDEN;
 use crate::config::origin::{DEFAULT, DERIVED, Loaded};
 use crate::config::problem::ConfigProblems;
 use crate::config::sections::{Sections, pointer};
@@ -226,18 +227,33 @@ fn merge(in_force: &Loaded, wanted: &Loaded) -> anyhow::Result<(Loaded, Vec<Chan
             && origin.is_some_and(|it| it == DERIVED)
             && in_force.origins.get(&field) == origin;
         let [old, new] = [&old_fields, &new_fields].map(|it| it.get(path).unwrap_or(&Value::Null));
-        if old != new && !follows {
-            let [from, to] =
-                [&old_shown, &new_shown].map(|it| it.get(path).cloned().unwrap_or_default());
-            changes.push(Change { field, from, to, changes_by });
+        if old != new && !follows && !is_reordered(&in_force.config, path, new) {
+            // The names within a secret are part of it.
+            let both = [&old_shown, &new_shown];
+            let is_hidden = |path: &&[String]| {
+                both.iter().any(|it| it.get(*path).is_some_and(|it| it == HIDDEN))
+            };
+            let path = (1..path.len()).map(|end| &path[..end]).find(is_hidden).unwrap_or(path);
+            let [from, to] = both.map(|it| it.get(path).cloned().unwrap_or_default());
+            changes.push(Change { field: path.join("."), from, to, changes_by });
         }
     }
+    changes.dedup_by(|one, other| (&one.field, one.changes_by) == (&other.field, other.changes_by));
     // A new value may not go with one that waits for a restart.
     let context = "with the values that only a restart changes";
     let config = tree::into_config(whole, &in_force.config);
     let config = config.map_err(|it| ConfigProblems(vec![it])).context(context)?;
     ConfigProblems::of(config.sections.problems()).context(context)?;
     Ok((Loaded { config, origins }, changes))
+}
+
+/// Whether the field of an app at `path` is a set, and `new` only lists its items in another order.
+fn is_reordered(config: &NodeConfig, path: &[String], new: &Value) -> bool {
+    new.is_array() && config.sections.names().any(|name| name == path[0]) && {
+        let mut whole = tree::of(config);
+        tree::put(&mut whole, path, Some(new.clone()));
+        tree::into_config(whole, config).is_ok_and(|it| it.sections == config.sections)
+    }
 }
 
 /// The dotted paths of all that a reload applies.

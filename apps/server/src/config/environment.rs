@@ -2,13 +2,14 @@
 //!
 //! A field's variable is `PEER_RING_` plus the field's path in upper case, joined by `_`:
 //! `listen.peers` is `PEER_RING_LISTEN_PEERS`. Strings are taken literally, so `[::1]:7601` needs
-//! no quotes. Any other value is parsed as YAML, as if it were at that place in the file: a list is
-//! `[a, b]`, and no value is `null`. A variable can replace a whole block, and variables for the
-//! block's fields are applied on top. The entries of a map, such as a namespace, have variables
-//! if they exist. `-` and `.` in a name become `_`. A variable with the prefix that
-//! matches no field is an error, because it is probably misspelt. The exceptions are
-//! `PEER_RING_LOG`, `PEER_RING_CONFIG` and `PEER_RING_CLIENT_*`, which are read elsewhere, and the
-//! variables that Kubernetes generates for every service, including one called `peer-ring`.
+//! no quotes; only spaces and YAML's quotes around them are dropped. Any other value is parsed as
+//! YAML, as if it were at that place in the file: a list is `[a, b]`, and no value is `null`. A
+//! variable can replace a whole block, and variables for the block's fields are applied on top. The
+//! entries of a map, such as a namespace, have variables if they exist. `-` and `.` in a name
+//! become `_`. A variable with the prefix that matches no field is an error, because it is probably
+//! misspelt. The exceptions are `PEER_RING_LOG`, `PEER_RING_CONFIG` and `PEER_RING_CLIENT_*`, which
+//! are read elsewhere, and the variables that Kubernetes generates for every service, including one
+//! called `peer-ring`.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -127,22 +128,30 @@ fn collect(value: &Value, path: &mut Vec<String>, paths: &mut BTreeSet<Vec<Strin
     }
 }
 
-/// Parses `text` as the value of the field at `path`.
-fn value(like: &NodeConfig, path: &[String], text: &str) -> Result<Value, YamlError> {
-    let read = |text: &str| -> Result<Value, YamlError> {
+/// Parses `text` as the value of the field at `path`. It is `None` if its block does not serialise that value.
+fn value(like: &NodeConfig, path: &[String], text: &str) -> Result<Option<Value>, YamlError> {
+    let read = |text: &str| -> Result<Option<Value>, YamlError> {
         let alone = yaml::parse(like, &document(path, text))?;
         Ok(take(&tree::of(&alone), path))
     };
     let as_yaml = read(text);
     let text = text.trim();
-    let is_more = as_yaml.as_ref().is_ok_and(|value| !value.is_string());
-    let is_nothing = matches!(text, "" | "~" | "null");
-    if is_more || is_nothing || text.starts_with(['"', '\'']) || text.contains('\n') {
+    let is_text = |value: &Option<Value>| value.as_ref().is_some_and(Value::is_string);
+    // JSON quoting is valid YAML, and makes every character literal.
+    let as_text = || read(&Value::from(text).to_string());
+    if matches!(text, "" | "~" | "null" | "Null" | "NULL") {
         return as_yaml;
     }
-    // JSON quoting is valid YAML, and makes every character literal.
-    match (as_yaml, read(&Value::from(text).to_string())) {
-        (_, Ok(value)) if value.is_string() => Ok(value),
+    // YAML takes `#x`, `&x` and `!x` for notes on no value.
+    if serde_saphyr::from_str(text).is_ok_and(|it: Value| it.is_null()) {
+        return as_text();
+    }
+    let is_more = as_yaml.as_ref().is_ok_and(|value| !is_text(value));
+    if is_more || text.starts_with(['"', '\'']) || text.contains('\n') {
+        return as_yaml;
+    }
+    match (as_yaml, as_text()) {
+        (_, Ok(value)) if is_text(&value) => Ok(value),
         (Err(error), as_text) if error.problem.starts_with(yaml::IS_TEXT) => as_text,
         (as_yaml, _) => as_yaml,
     }

@@ -25,10 +25,14 @@ pub fn visit(tree: &mut Value, field: &str, path: &str, to: &mut dyn FnMut(&str,
     }
 }
 
-/// Whether the parser's `problem` with `field`, which may have indices, may quote what `path` means.
-pub fn may_be_quoted(path: &str, field: &str, problem: &str) -> bool {
-    let mut names = field.split(['.', '[']);
-    // Within a flattened field or a tagged enum, serde names only the outer field.
-    path.split('.').all(|wanted| names.any(|it| it == wanted))
-        || ["invalid type", "invalid value"].iter().any(|it| problem.starts_with(it))
+/// `field`, which may have indices, up to the secret that `path` means, if it lies within that.
+pub fn within<'f>(path: &str, field: &'f str) -> Option<&'f str> {
+    let (mut names, mut start, mut end) = (field.split(['.', '[']), 0, 0);
+    let mut is_passed = |wanted| {
+        names.any(|name| {
+            (end, start) = (start + name.len(), start + name.len() + 1);
+            name == wanted
+        })
+    };
+    path.split('.').all(&mut is_passed).then(|| &field[..end])
 }

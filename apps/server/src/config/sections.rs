@@ -13,8 +13,8 @@ use super::secret;
 use super::section::{Problems, Section};
 use super::yaml::{self, YamlError};
 
-const LOSSY: &str = "sets a field that the program does not serialise as it is, so a reload would \
-                     change it; list a secret in SECRETS instead of skipping it";
+const LOSSY: &str = "has a value that is not read back as it is serialised, so a reload would change \
+                     it: look for a skipped field, or a number that is not finite";
 
 /// A value of each [`Section`] of a server. A value that has not changed keeps its allocation.
 #[derive(Clone, Default)]
@@ -26,6 +26,7 @@ trait ErasedSection: Any + Send + Sync {
     fn with_text(&self, file: &str) -> Result<Arc<dyn ErasedSection>, YamlError>;
     /// Whether its tree is read back as something else. Variables and reloads would then change it without a word.
     fn is_lossy(&self) -> bool;
+    fn equals(&self, other: &dyn Any) -> bool;
     fn reloaded(&self) -> &'static [&'static str];
     fn secrets(&self) -> &'static [&'static str];
     fn report(&self, problems: &mut Problems);
@@ -47,6 +48,10 @@ impl<S: Section> ErasedSection for S {
 
     fn is_lossy(&self) -> bool {
         self.tree().is_ok_and(|tree| serde_json::from_value::<S>(tree).ok().as_ref() != Some(self))
+    }
+
+    fn equals(&self, other: &dyn Any) -> bool {
+        other.downcast_ref() == Some(self)
     }
 
     fn reloaded(&self) -> &'static [&'static str] {
@@ -130,11 +135,16 @@ impl Sections {
         }
     }
 
-    /// Whether `error` may quote a secret.
-    pub fn is_about_a_secret(&self, error: &YamlError) -> bool {
-        let (name, field) = error.field.split_once('.').unwrap_or((&error.field, ""));
-        let secrets = self.0.get(name).map(|it| it.secrets()).unwrap_or_default();
-        secrets.iter().any(|path| secret::may_be_quoted(path, field, &error.problem))
+    /// If `error` may quote a secret, as much of its field as may be shown.
+    pub fn secret_in<'e>(&self, error: &'e YamlError) -> Option<&'e str> {
+        let (name, inner) = error.field.split_once('.').unwrap_or((&error.field, ""));
+        let secrets = self.0.get(name)?.secrets();
+        let shown = secrets.iter().find_map(|path| secret::within(path, inner));
+        let shown = shown.map(|it| &error.field[..name.len() + 1 + it.len()]);
+        // Within a flattened field or a tagged enum, serde names only the outer field.
+        let quotes =
+            ["invalid type", "invalid value"].iter().any(|it| error.problem.starts_with(it));
+        shown.or((quotes && !secrets.is_empty()).then_some(&error.field))
     }
 
     /// What is wrong with the default of `S`, and with the paths in its `RELOADED` and `SECRETS`.
@@ -147,7 +157,15 @@ impl Sections {
         let is_unknown = move |path: &&&str| {
             with(path, Value::Null).is_err_and(|it| it.problem.contains("unknown field"))
         };
-        let unknown = S::RELOADED.iter().chain(S::SECRETS).filter(is_unknown);
+        let is_unknown_in_entries = move |path: &&&str| {
+            let Some((map, name)) = path.rsplit_once('.') else { return false };
+            let unknown = format!("unknown field `{name}`");
+            with(&format!("{map}.an-entry.{name}"), Value::Null)
+                .is_err_and(|it| it.problem.contains(&unknown))
+        };
+        let secrets =
+            S::SECRETS.iter().filter(move |it| is_unknown(it) || is_unknown_in_entries(it));
+        let unknown = S::RELOADED.iter().filter(is_unknown).chain(secrets);
         let unknown = unknown.map(|path| format!("the block {} has no field {path}", S::NAME));
         let lossy = S::default().is_lossy();
         unknown.chain(lossy.then(|| format!("the default of the block {} {LOSSY}", S::NAME)))
@@ -182,7 +200,8 @@ pub fn pointer(path: &str) -> String {
 
 impl PartialEq for Sections {
     fn eq(&self, other: &Self) -> bool {
-        self.tree() == other.tree()
+        let mut pairs = self.0.values().zip(other.0.values());
+        self.0.len() == other.0.len() && pairs.all(|(one, other)| one.equals(other.as_ref()))
     }
 }
 

@@ -41,20 +41,21 @@ pub fn into_config(mut whole: Value, like: &NodeConfig) -> Result<NodeConfig, Co
 }
 
 /// The field at `path`.
-pub fn take(tree: &Value, path: &[String]) -> Value {
-    path.iter().fold(tree, |block, name| &block[name.as_str()]).clone()
+pub fn take(tree: &Value, path: &[String]) -> Option<Value> {
+    path.iter().try_fold(tree, |block, name| block.get(name)).cloned()
 }
 
-/// Sets the field at `path`.
-pub fn put(tree: &mut Value, path: &[String], value: Value) {
-    let mut place = tree;
-    for name in path {
-        if !place.is_object() {
-            *place = Value::Object(Map::new());
-        }
-        place = &mut place[name.as_str()];
+/// Sets or removes the field at `path`.
+pub fn put(tree: &mut Value, path: &[String], value: Option<Value>) {
+    let (name, inner) = path.split_first().expect("the root is no field");
+    if !tree.is_object() {
+        *tree = Value::Object(Map::new());
     }
-    *place = value;
+    match value {
+        _ if !inner.is_empty() => put(&mut tree[name], inner, value),
+        Some(value) => tree[name] = value,
+        None => _ = tree.as_object_mut().and_then(|block| block.remove(name)),
+    }
 }
 
 /// The fields of a tree, by their paths. A list is one field.

@@ -10,6 +10,7 @@ use serde_saphyr::{Error, MessageFormatter, RenderOptions, SnippetMode, UserMess
 
 use super::NodeConfig;
 use super::discovery::DiscoverySection;
+use super::sections::Sections;
 use super::written::FieldDeserializer;
 
 /// The start of the error message for a list or block where a string is expected.
@@ -59,27 +60,30 @@ pub fn parse(defaults: &NodeConfig, text: &str) -> Result<NodeConfig, YamlError>
         written.take().into_iter().try_for_each(|name| sections.read(name, text))?;
         Ok(NodeConfig { sections, parts: defaults.parts.clone(), ..node })
     };
-    parse().map_err(|error: YamlError| match may_be_shown(defaults, text) {
+    parse().map_err(|error| match may_be_shown(defaults, text) {
         true => error,
-        false
-            if defaults.sections.is_about_a_secret(&error)
-                && !error.problem.starts_with(IS_TEXT) =>
-        {
-            let problem = "is wrong; a secret is not shown".to_owned();
-            YamlError { snippet: String::new(), problem, ..error }
-        }
-        false => without_value_in_name(YamlError { snippet: String::new(), ..error }),
+        false => without_secrets(error, &defaults.sections),
     })
 }
 
-/// Cuts the name of an unknown field where a value may begin. YAML reads `{key:value}` as a name alone.
-fn without_value_in_name(error: YamlError) -> YamlError {
-    let name = error.problem.strip_prefix("unknown field `");
-    let Some(name) = name.and_then(|it| it.split('`').next()) else { return error };
-    let Some(end) = name.find([':', '=', ' ']) else { return error };
-    let block = error.field.split_once(name).map_or(error.field.as_str(), |(block, _)| block);
-    let problem = format!("{} needs a colon and a space before its value", &name[..end]);
-    YamlError { field: block.trim_end_matches('.').to_owned(), problem, ..error }
+/// An error in a text that may have secrets, without what may quote one.
+fn without_secrets(error: YamlError, sections: &Sections) -> YamlError {
+    let secret = sections.secret_in(&error);
+    let field = secret.unwrap_or(&error.field);
+    // YAML reads `{key:value}` as a name alone.
+    let run_in = |name: &str| name.find([':', '=', ' ']);
+    let unknown = ["unknown field `", "unknown variant `"].iter();
+    let unknown = unknown.filter_map(|it| error.problem.strip_prefix(it)?.split('`').next()).next();
+    let problem = match unknown.and_then(|name| name.get(..run_in(name)?)) {
+        _ if error.problem.starts_with(IS_TEXT) => error.problem.clone(),
+        _ if secret.is_some() => "is wrong; a secret is not shown".to_owned(),
+        Some(name) => {
+            format!("unknown name that begins with `{name}`: is a colon or a space missing?")
+        }
+        None => error.problem.clone(),
+    };
+    let field = field[..run_in(field).unwrap_or(field.len())].to_owned();
+    YamlError { field, line: error.line, problem, snippet: String::new() }
 }
 
 /// Parses the blocks of a file whose names are `wanted`. `true` and `false` are the only booleans, and unknown fields
@@ -88,7 +92,7 @@ pub(super) fn parse_blocks<T: DeserializeOwned>(
     text: &str,
     wanted: &dyn Fn(&str) -> bool,
 ) -> Result<T, YamlError> {
-    let options = serde_saphyr::options! { strict_booleans: true };
+    let options = serde_saphyr::options! { strict_booleans: true, reject_unsupported_tags: true };
     let field = RefCell::new(String::new());
     serde_saphyr::with_deserializer_from_str_with_options(text, options, |deserializer| {
         let whole = FieldDeserializer::whole(deserializer, wanted);
@@ -171,6 +175,9 @@ impl MessageFormatter for YamlErrorFormatter {
     fn format_message<'a>(&self, error: &'a Error) -> Cow<'a, str> {
         if let Error::DuplicateMappingKey { key: Some(key), .. } = error {
             return format!("duplicate key: {key} appears twice").into();
+        }
+        if let Error::UnsupportedTag { .. } = error {
+            return "has a YAML tag: put text that begins with ! in quotes".into();
         }
         let said = UserMessageFormatter.format_message(error);
         let better = match said.as_ref() {

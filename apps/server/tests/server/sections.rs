@@ -1,6 +1,6 @@
 //! An app's block of the configuration.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
 use peer_ring_server::{Problems, Section};
 use peer_ring_testkit::PATIENCE;
@@ -117,6 +117,22 @@ fn a_secret_that_is_no_field_is_a_mistake() {
 }
 
 #[test]
+fn so_is_one_in_the_entries_of_a_map() {
+    #[derive(Default, PartialEq, Serialize, Deserialize)]
+    #[serde(default)]
+    struct Mail {
+        accounts: BTreeMap<String, Account>,
+        variables: BTreeMap<String, String>,
+    }
+    impl Section for Mail {
+        const NAME: &'static str = "mail";
+        const SECRETS: &'static [&'static str] = &["variables.KEY", "accounts.pin", "accounts.pim"];
+    }
+    let (_, said) = Place::new().refusal(server().section::<Mail>(), "");
+    assert!(said.ends_with("is wrong: the block mail has no field accounts.pim"), "{said}");
+}
+
+#[test]
 fn a_secret_in_a_list_or_of_the_wrong_type_is_not_shown() {
     #[derive(Default, PartialEq, Serialize, Deserialize)]
     #[serde(default)]
@@ -209,11 +225,11 @@ fn a_field_that_a_reload_would_reset_is_refused() {
     let (place, server) = (Place::new(), server().section::<Mail>());
     for block in ["mail: {key: a-secret}", "mail: {pin: 7}", "mail: {relays: [{pin: 7}]}"] {
         let (_, said) = place.refusal(server.clone(), block);
-        assert!(said.contains("mail: sets a field that") && !said.contains("-secret"), "{said}");
+        assert!(said.contains("mail: has a value that") && !said.contains("-secret"), "{said}");
     }
     let node = place.start(server, "mail: {host: a}");
     place.write("mail: {host: a, pin: 7}");
-    assert!(format!("{:#}", node.reload().unwrap_err()).contains("mail: sets a field that"));
+    assert!(format!("{:#}", node.reload().unwrap_err()).contains("mail: has a value that"));
 }
 
 #[test]
@@ -227,7 +243,7 @@ fn a_default_that_a_reload_would_reset_is_a_mistake() {
         const NAME: &'static str = "mail";
     }
     let (code, said) = Place::new().refusal(server().section::<Mail>(), "");
-    assert!(code == 70 && said.contains("the default of the block mail sets a field"), "{said}");
+    assert!(code == 70 && said.contains("the default of the block mail has a value"), "{said}");
 }
 
 #[test]
@@ -281,14 +297,66 @@ fn a_secret_that_is_a_list_is_hidden_too() {
 fn a_secret_that_has_run_into_its_name_is_not_shown() {
     let (place, server) = (Place::new(), server().section::<Bank>());
     for (block, hint) in [
-        ("bank: {keys:a-secret}", "bank: keys needs a colon and a space"),
-        ("bank: {keys=a-secret}", "bank: keys needs a colon and a space"),
-        ("bank: {keys a-secret}", "bank: keys needs a colon and a space"),
+        ("bank: {keys:a-secret}", "begins with `keys`: is a colon"),
+        ("bank: {keys:a-secret?}", "begins with `keys`: is a colon"),
+        ("bank: {keys=a-secret}", "begins with `keys`: is a colon"),
+        ("bank: {keys a-secret}", "begins with `keys`: is a colon"),
         ("bank: {kyes: [a-secret]}", "unknown field `kyes`"),
     ] {
         let (_, said) = place.refusal(server.clone(), block);
         assert!(said.contains(hint) && !said.contains("-secret"), "{said}");
     }
+}
+
+#[derive(Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+struct Gate {
+    users_by_token: BTreeMap<String, String>,
+    auth: Option<Auth>,
+    hosts: HashSet<String>,
+    ports: Vec<u16>,
+}
+
+#[derive(PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Auth {
+    Token(String),
+}
+
+impl Section for Gate {
+    const NAME: &'static str = "gate";
+    const RELOADED: &'static [&'static str] = &["users_by_token"];
+    const SECRETS: &'static [&'static str] = &["users_by_token", "auth.token"];
+}
+
+#[test]
+fn no_name_within_a_secret_is_shown() {
+    let (place, server) = (Place::new(), server().section::<Gate>());
+    for block in [
+        "gate: {auth: {token:a-secret}}",
+        "gate: {auth: {token: !a-secret }}",
+        "gate: {users_by_token: {a:a-secret}}",
+        "gate: {users_by_token: {a-secret: [ann]}}",
+    ] {
+        let (_, said) = place.refusal(server.clone(), block);
+        assert!(!said.contains("-secret"), "{said}");
+    }
+    let _node = place.start(server, "gate: {users_by_token: {a-secret: ann}}");
+    place.write("gate: {users_by_token: {b-secret: bo}}");
+    let reloaded = place.client().post("/v1/config/reload", "").unwrap();
+    assert!(!reloaded.body.contains("-secret"), "{}", reloaded.body);
+    assert_eq!(reloaded.json()["changes"][0]["field"], "gate.users_by_token");
+    assert!(reloaded.json()["changes"][1].is_null());
+}
+
+#[test]
+fn another_order_is_a_change_of_a_list_and_none_of_a_set() {
+    let place = Place::new();
+    let block = |ports| format!("gate: {{hosts: [a, b, c, d, e, f, g, h], ports: {ports}}}");
+    let _node = place.start(server().section::<Gate>(), &block("[1, 2]"));
+    place.write(&block("[2, 1]"));
+    let changes = &place.client().post("/v1/config/reload", "").unwrap().json()["changes"];
+    assert!(changes[0]["field"] == "gate.ports" && changes[1].is_null(), "{changes}");
 }
 
 #[test]

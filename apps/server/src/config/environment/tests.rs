@@ -42,6 +42,34 @@ fn text_is_taken_as_it_is() {
 }
 
 #[test]
+fn text_that_yaml_takes_for_no_value_stays_text() {
+    for text in ["!users", "#users", "&users", "!users of today"] {
+        let config = with(&[("PEER_RING_DATA_DIRECTORY", text)]).unwrap();
+        assert_eq!(config.data.directory.unwrap().to_str(), Some(text));
+        assert!(with(&[("PEER_RING_DATA_CACHE_BYTES_MAX", text)]).is_err(), "{text}");
+    }
+    let error = fixture::parse("data: {directory: !users }").unwrap_err().to_string();
+    assert!(error.contains("has a YAML tag"), "{error}");
+}
+
+#[test]
+fn a_variable_may_give_a_value_that_its_block_does_not_serialise() {
+    #[derive(Default, PartialEq, serde::Serialize, serde::Deserialize)]
+    #[serde(default)]
+    struct Mail {
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        hosts: Vec<String>,
+    }
+    impl crate::Section for Mail {
+        const NAME: &'static str = "mail";
+    }
+    let mut config = fixture::defaults();
+    config.sections.set(Mail { hosts: vec!["a".to_owned()] });
+    let laid = overlay(config, &[("PEER_RING_MAIL_HOSTS".to_owned(), "[]".to_owned())]).unwrap();
+    assert!(laid.sections.get::<Mail>().hosts.is_empty());
+}
+
+#[test]
 fn a_value_of_another_kind_is_told_what_is_wanted() {
     let said = |name, text| with(&[(name, text)]).unwrap_err().to_string();
     let address = said("PEER_RING_LISTEN_PEERS", "[::1]:99999");
