@@ -183,7 +183,7 @@ fn a_node_that_evicts_values_is_replayed_with_what_it_read() {
     cluster.kill(0);
     let (code, said) = replay(&flight, &[]);
     assert_eq!(code, Some(0), "{said}");
-    assert!(said.contains("load 1 is done: 1 values"), "{said}");
+    assert!(said.contains("load 2 is done: 1 values"), "{said}");
 }
 
 #[test]
