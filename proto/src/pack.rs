@@ -34,7 +34,7 @@ const HEAD_BYTES: usize = 11;
 const OVERHEAD_BYTES: usize = 64;
 /// The initial capacity of an open batch.
 const OPEN_BYTES: usize = 8 * 1024;
-/// A batch of several messages is no larger. The peer sees none of them before the last, and would seem silent until then.
+/// The largest batch of several messages. A peer answers none of them until the whole batch has arrived.
 const BATCH_BYTES_MAX: usize = 64 * 1024;
 /// The in-flight notices are repeated after this many bytes of large messages.
 const NOTICE_BYTES: usize = 4 * 1024 * 1024;

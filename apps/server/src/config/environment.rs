@@ -142,7 +142,7 @@ fn value(like: &NodeConfig, path: &[String], text: &str) -> Result<Option<Value>
     if matches!(text, "" | "~" | "null" | "Null" | "NULL") {
         return as_yaml;
     }
-    // YAML takes `#x`, `&x` and `!x` for notes on no value.
+    // YAML reads `#x`, `&x` and `!x` as a comment, an anchor and a tag, and so as null.
     if serde_saphyr::from_str(text).is_ok_and(|it: Value| it.is_null()) {
         return as_text();
     }

@@ -66,7 +66,7 @@ pub fn parse(defaults: &NodeConfig, text: &str) -> Result<NodeConfig, YamlError>
     })
 }
 
-/// An error in a text that may have secrets, without what may quote one.
+/// Removes from `error` whatever may quote a secret.
 fn without_secrets(error: YamlError, sections: &Sections) -> YamlError {
     let secret = sections.secret_in(&error);
     let field = secret.unwrap_or(&error.field);

@@ -41,7 +41,7 @@ const COPY_SHARE_MIN: Duration = Duration::from_millis(2);
 const COPY_SHARE_TIMES: u64 = 8;
 /// How far a burst of copies may run ahead of that pace.
 const COPIES_AHEAD_MAX: Duration = Duration::from_millis(64);
-/// A node that proposes more than its links are taken to carry has fast links, and no longer a backlog than this.
+/// The longest backlog that a node assumes on its links. On fast links the estimate would otherwise grow without end.
 const PROPOSING_AHEAD_MAX: Duration = Duration::from_secs(2);
 
 /// When the owners that changes were handed to last answered anything.

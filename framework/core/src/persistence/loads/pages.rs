@@ -110,7 +110,7 @@ impl PageLoads {
         if self.has_room() { self.queued.pop_front() } else { None }
     }
 
-    /// Notes the load `number` of a page of `store`. It may not be its first.
+    /// Notes the load `number` of a page of `store`. `is_again` means that the page has been loaded before.
     pub fn begin(&mut self, number: u64, waiting: Waiting, store: &ReplicaStore, is_again: bool) {
         let weight = waiting.pinned.iter().map(|key| weight_of(store, key)).sum();
         self.loading.push(Loading {
@@ -134,7 +134,7 @@ impl PageLoads {
         self.loading.drain(..).map(|it| it.waiting.request).chain(self.queued.drain(..))
     }
 
-    /// Has the pages of `partition` that are loaded again `pin` the `keys` that were just written. Each load would otherwise
+    /// Pins the `keys` that were just written, for each page of `partition` that is loaded again. Each load would otherwise
     /// be followed by one for the values that were written and evicted meanwhile, and the last page would never be whole.
     #[inline]
     pub fn keep_written<'a>(
