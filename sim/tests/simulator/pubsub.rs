@@ -40,7 +40,7 @@ fn each_bug_is_found_by_the_swarm_and_by_its_schedule() {
     for (bug, claims) in BUGS {
         let first = match *bug {
             // It needs clocks that jump often, and takes thousands of seeds.
-            "swept-update-is-skipped" => "10500",
+            "swept-update-is-skipped" => "2400",
             // In an earlier seed it spoils a count before it loses a message.
             "stream-is-not-resent" => "20",
             _ => "0",
