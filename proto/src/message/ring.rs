@@ -208,8 +208,10 @@ fn to_layout(
     let seats: Vec<_> = members.iter().map(Member::seat).collect();
     let seat = |place: &[u8]| {
         let place = place.iter().rev().fold(0, |high, low| high << 8 | usize::from(*low));
-        let unknown = format!("member {place} of {} is in its lists", seats.len());
-        seats.get(place).copied().ok_or(WireError::Malformed { what: "a ring", detail: unknown })
+        seats.get(place).copied().ok_or_else(|| {
+            let detail = format!("member {place} of {} is in its lists", seats.len());
+            WireError::Malformed { what: "a ring", detail }
+        })
     };
     let lists = layout.lists.chunks(bytes).map(seat).collect::<Result<_, _>>()?;
     Ok(Layout::new(replicas, width.into(), lists))

@@ -1,6 +1,6 @@
 //! A layout: for each partition the order in which members are preferred.
 
-use xxhash_rust::xxh3::Xxh3;
+use xxhash_rust::xxh3::xxh3_64;
 
 use crate::id::{PartitionId, Seat};
 use crate::key::Partitions;
@@ -97,12 +97,10 @@ impl Layout {
     /// A hash of the whole layout, for comparing layouts.
     #[must_use]
     pub fn fingerprint(&self) -> u64 {
-        let mut hash = Xxh3::new();
-        hash.update(&[self.replicas]);
-        hash.update(&(self.width as u64).to_le_bytes());
-        for seat in &self.lists {
-            hash.update(&seat.0.to_le_bytes());
-        }
-        hash.digest()
+        let mut bytes = Vec::with_capacity(9 + 8 * self.lists.len());
+        bytes.push(self.replicas);
+        bytes.extend((self.width as u64).to_le_bytes());
+        bytes.extend(self.lists.iter().flat_map(|seat| seat.0.to_le_bytes()));
+        xxh3_64(&bytes)
     }
 }

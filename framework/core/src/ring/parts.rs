@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use xxhash_rust::xxh3::Xxh3;
+use xxhash_rust::xxh3::xxh3_64;
 
 use crate::actor::Wall;
 use crate::id::{ClusterId, Epoch, NamespaceId, Seat, check_name};
@@ -129,10 +129,11 @@ impl Parts {
     }
 
     pub(super) fn fingerprint(&self, lineage: &Lineage) -> u64 {
-        let mut hash = Xxh3::new();
+        // Hashing it in one piece is several times faster than hashing each number.
+        let mut said = Vec::with_capacity(32 * self.layout_epochs.len());
         let mut say = |bytes: &[u8]| {
-            hash.update(&(bytes.len() as u64).to_le_bytes());
-            hash.update(bytes);
+            said.extend_from_slice(&(bytes.len() as u64).to_le_bytes());
+            said.extend_from_slice(bytes);
         };
         let mut numbers = |numbers: &[u64]| {
             for number in numbers {
@@ -162,7 +163,7 @@ impl Parts {
         self.agreed.iter().for_each(|name| say(name.as_bytes()));
         self.shape.describe(&mut say);
         lineage.describe(&mut say);
-        hash.digest()
+        xxh3_64(&said)
     }
 }
 

@@ -54,6 +54,16 @@ fn the_order_in_which_members_were_seen_does_not_matter() {
     assert_eq!(one.fingerprint(), other.fingerprint());
 }
 
+/// Nodes of two releases would otherwise take one ring for a fork.
+#[test]
+fn a_fingerprint_is_the_same_in_every_release() {
+    let first = Ring::build(blueprint(&["a", "b", "c"]), None).unwrap();
+    let finalized = first.clone().with_lineage(Lineage { level: 7, ..Lineage::default() }).unwrap();
+    let next = finalized.begin(Wall(1), blueprint(&["a", "b", "c", "d"]).members).unwrap();
+    let expected = (0xbb3b_939b_625a_919a, 0x4da1_3b58_6b16_456a);
+    assert_eq!((first.fingerprint(), next.fingerprint()), expected);
+}
+
 #[test]
 fn a_preference_list_never_names_a_seat_twice() {
     let ring = Ring::build(blueprint(&["a", "b", "c", "d", "e"]), None).unwrap();
