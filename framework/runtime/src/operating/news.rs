@@ -105,7 +105,9 @@ impl ChangeLogger {
             "ring.partitions is {ours}, and is ignored: the cluster has {theirs}; `peer-ring ring apply --partitions` changes that"
         )));
         let Some(defined) = ring.definitions() else {
-            let logged = configured.iter().filter(|(_, it)| it.is_logged());
+            // The next ring takes those of an added store from a member's file.
+            let is_added = configured.keys().all(|name| ring.is_unchosen(name));
+            let logged = configured.iter().filter(|(_, it)| it.is_logged() && !is_added);
             lines.extend(logged.map(|(name, _)| format!(
                 "namespaces.{name}.history_ms is ignored: the cluster was founded without it; `peer-ring namespace set {name} --history TIME` changes that"
             )));
@@ -212,7 +214,7 @@ fn stays_unagreed(ring: &Ring, name: &str) -> bool {
 mod tests {
     use peer_ring_core::actor::Wall;
     use peer_ring_core::id::{AppId, NodeName};
-    use peer_ring_core::ring::{Blueprint, Ring, Strategy};
+    use peer_ring_core::ring::{Blueprint, FEATURE_LEVEL, Lineage, Ring, Strategy};
     use peer_ring_core::view::{Health, PeerHealth};
 
     use super::*;
@@ -261,6 +263,19 @@ mod tests {
             matches!(&first[..], [it] if it.starts_with("namespaces.orders.history_ms is ignored"))
         );
         assert!(lines().is_empty());
+    }
+
+    #[test]
+    fn the_history_of_an_added_store_is_not_said_to_be_ignored() {
+        let (app, settings, logged_since) = (AppId(1), Default::default(), Definition::FROM_NOW);
+        let logged = Definition { app, n: 2, r: None, w: None, settings, logged_since };
+        let (configured, mut view) =
+            ([("orders".to_owned(), logged)].into(), view(PeerState::Alive));
+        let mut lineage = Lineage::default();
+        lineage.level = FEATURE_LEVEL;
+        view.ring = view.ring.map(|it| Arc::new(Ring::clone(&it).with_lineage(lineage).unwrap()));
+        let partitions = Partitions::new(8).unwrap();
+        assert_eq!(ChangeLogger::default().ignored(&view, partitions, &configured), [""; 0]);
     }
 
     #[test]
