@@ -16,6 +16,9 @@ use super::written::FieldDeserializer;
 /// The start of the error message for a list or block where a string is expected.
 pub const IS_TEXT: &str = "must be text";
 
+const HAS_REST: &str = "has a name without a value after a comma: put text that has a comma in \
+                        quotes, and a colon and a space after each name";
+
 /// An error in a YAML text.
 #[derive(Debug)]
 pub struct YamlError {
@@ -62,8 +65,30 @@ pub fn parse(defaults: &NodeConfig, text: &str) -> Result<NodeConfig, YamlError>
     };
     parse().map_err(|error| match may_be_shown(defaults, text) {
         true => error,
-        false => without_secrets(error, &defaults.sections),
+        false => without_secrets(without_rest(error, text), &defaults.sections),
     })
+}
+
+/// YAML reads `{pin: one,two}` as a `pin` and a name `two`. Removes such a name from `error`.
+fn without_rest(error: YamlError, text: &str) -> YamlError {
+    let is_rest = |name: &str| {
+        text.match_indices(name).any(|(at, _)| {
+            let (before, after) = (text[..at].trim_end(), text[at + name.len()..].trim_start());
+            before.ends_with(',') && after.starts_with([',', '}', '#'])
+        })
+    };
+    let field = &error.field;
+    let end = field.match_indices('.').map(|(at, _)| at).find(|at| is_rest(&field[at + 1..]));
+    if end.is_none() && !unknown_name(&error).is_some_and(is_rest) {
+        return error;
+    }
+    let field = field[..end.unwrap_or(field.len())].to_owned();
+    YamlError { field, problem: HAS_REST.to_owned(), ..error }
+}
+
+fn unknown_name(error: &YamlError) -> Option<&str> {
+    let starts = ["unknown field `", "unknown variant `"];
+    starts.iter().find_map(|it| error.problem.strip_prefix(it)?.split('`').next())
 }
 
 /// Removes from `error` whatever may quote a secret.
@@ -72,10 +97,10 @@ fn without_secrets(error: YamlError, sections: &Sections) -> YamlError {
     let field = secret.unwrap_or(&error.field);
     // YAML reads `{key:value}` as a name alone.
     let run_in = |name: &str| name.find([':', '=', ' ']);
-    let unknown = ["unknown field `", "unknown variant `"].iter();
-    let unknown = unknown.filter_map(|it| error.problem.strip_prefix(it)?.split('`').next()).next();
-    let problem = match unknown.and_then(|name| name.get(..run_in(name)?)) {
-        _ if error.problem.starts_with(IS_TEXT) => error.problem.clone(),
+    let problem = match unknown_name(&error).and_then(|name| name.get(..run_in(name)?)) {
+        _ if error.problem.starts_with(IS_TEXT) || error.problem == HAS_REST => {
+            error.problem.clone()
+        }
         _ if secret.is_some() => "is wrong; a secret is not shown".to_owned(),
         Some(name) => {
             format!("unknown name that begins with `{name}`: is a colon or a space missing?")

@@ -308,6 +308,34 @@ fn a_secret_that_has_run_into_its_name_is_not_shown() {
     }
 }
 
+#[test]
+fn what_follows_a_comma_in_a_secret_is_not_shown() {
+    #[derive(Default, PartialEq, Serialize, Deserialize)]
+    #[serde(default)]
+    struct Mail {
+        key: String,
+        port: u16,
+        variables: BTreeMap<String, String>,
+    }
+    impl Section for Mail {
+        const NAME: &'static str = "mail";
+        const SECRETS: &'static [&'static str] = &["key", "variables.KEY"];
+    }
+    let (place, server) = (Place::new(), server().section::<Mail>());
+    for rest in ["rest", " rest ", "rest,rest2", "rest:rest", "rest rest", "rest.rest", "rest`rest"]
+    {
+        for block in ["{key: a,REST}", "{key: a,REST, port: 1}", "{variables: {KEY: a,REST}}"] {
+            let (_, said) =
+                place.refusal(server.clone(), &format!("mail: {}", block.replace("REST", rest)));
+            assert!(said.contains("a comma in quotes") && !said.contains("rest"), "{said}");
+        }
+    }
+    for (block, hint) in [("{key: a, prot: 1}", "`prot`"), ("{key: a,port: x}", "mail.port: ")] {
+        let (_, said) = place.refusal(server.clone(), &format!("mail: {block}"));
+        assert!(said.contains(hint), "{said}");
+    }
+}
+
 #[derive(Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 struct Gate {
