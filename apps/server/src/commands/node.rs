@@ -14,8 +14,8 @@ use crate::{logging, serving};
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
 Environment variables override the file. A field's variable is PEER_RING_ plus its path in upper
-case, joined by _: PEER_RING_REQUESTS_TIMEOUT_MS sets requests.timeout_ms. Strings are taken
-literally. Other values are parsed as YAML.
+case, joined by _: PEER_RING_REQUESTS_TIMEOUT_MS sets requests.timeout_ms. Text is trimmed, and
+taken literally unless it is in quotes. An empty value or null unsets a field. The rest is YAML.
 
 SIGHUP reloads the file, as `peer-ring config reload` does. Certificates and users need no signal.
 

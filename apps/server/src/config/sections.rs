@@ -144,7 +144,11 @@ impl Sections {
         // Within a flattened field or a tagged enum, serde names only the outer field.
         let quotes =
             ["invalid type", "invalid value"].iter().any(|it| error.problem.starts_with(it));
-        shown.or((quotes && !secrets.is_empty()).then_some(&error.field))
+        // The secret may stand where the name of its variant should.
+        let is_above = |path: &&str| path.split('.').any(|it| inner.rsplit('.').next() == Some(it));
+        let is_variant =
+            error.problem.starts_with("unknown variant") && secrets.iter().any(is_above);
+        shown.or((is_variant || quotes && !secrets.is_empty()).then_some(&error.field))
     }
 
     /// What is wrong with the default of `S`, and with the paths in its `RELOADED` and `SECRETS`.

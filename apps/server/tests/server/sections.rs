@@ -361,6 +361,7 @@ impl Section for Gate {
 fn no_name_within_a_secret_is_shown() {
     let (place, server) = (Place::new(), server().section::<Gate>());
     for block in [
+        "gate: {auth: a-secret}",
         "gate: {auth: {token:a-secret}}",
         "gate: {auth: {token: !a-secret }}",
         "gate: {users_by_token: {a:a-secret}}",
