@@ -7,7 +7,7 @@ use smallvec::SmallVec;
 
 use crate::actor::Instant;
 use crate::clocks::TickOffset;
-use crate::id::{NodeId, Seat};
+use crate::id::{NamespaceId, NodeId, Seat};
 use crate::options::Options;
 use crate::reconfiguration::witness::Trust;
 use crate::ring::Ring;
@@ -40,6 +40,7 @@ pub struct Health {
     /// The round trips that are not negligible, in the same order.
     round_trips: Vec<(Seat, RoundTrip)>,
     has_old_wire: bool,
+    added: Vec<NamespaceId>,
     trust: Trust,
     options: Options,
 }
@@ -159,6 +160,15 @@ impl Health {
     #[must_use]
     pub fn has_old_wire(&self) -> bool {
         self.has_old_wire
+    }
+
+    pub(crate) fn with_added(self, added: Vec<NamespaceId>) -> Self {
+        Self { added, ..self }
+    }
+
+    /// The namespaces of this member's new apps, until the ring has them.
+    pub(crate) fn added(&self) -> &[NamespaceId] {
+        &self.added
     }
 
     /// Notes whether this node may rely on its disk.

@@ -27,6 +27,8 @@
 //! The nodes run the production actors in simulated time. A simulation is a function of its seed
 //! and of the operations applied to it.
 
+#[cfg(test)]
+mod added_app;
 mod campaign;
 mod found;
 #[cfg(test)]

@@ -343,6 +343,12 @@ impl World {
         self.nodes.iter().any(|it| it.is_former() || it.former_until.is_some_and(|at| at >= since))
     }
 
+    /// From now on, a node that starts asks for the agreed namespaces of its apps.
+    #[cfg(test)]
+    pub(crate) fn add_apps(&mut self) {
+        self.cluster.agreed = self.apps.agreed_namespaces();
+    }
+
     /// Starts the nodes that found the cluster.
     pub fn found(&mut self) {
         let founders: Vec<_> = self.cluster.founders().collect();

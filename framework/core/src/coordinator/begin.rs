@@ -10,7 +10,7 @@ use crate::coordinator::change::Change;
 use crate::coordinator::op::{Again, Client, Op, Stage};
 use crate::coordinator::{Ask, Coordinator, Handed, Out};
 use crate::failure::Failure;
-use crate::id::{Epoch, PartitionId, Seat};
+use crate::id::{Epoch, NamespaceId, PartitionId, Seat};
 use crate::peer::Response;
 use crate::quorum::{Need, Quorums, Replicas};
 use crate::refusal::Refusal;
@@ -59,6 +59,7 @@ impl Coordinator {
             goes_on_at: None,
             is_sloppy,
             is_clocked,
+            was_early: false,
             late: Replicas::default(),
             first_reply: None,
             stage: Stage::ExecuteAndReplicate,
@@ -81,6 +82,18 @@ impl Coordinator {
         }
         op.refusal = None;
         op.turned_away = Replicas::default();
+        if op.was_early || !self.view.health.added().is_empty() {
+            let namespace = self.namespace_of(&op);
+            // It would run with another consistency than its app asks for.
+            if namespace.is_some_and(|it| self.view.health.added().contains(&it)) {
+                op.was_early = true;
+                return self.park(now, op, Again::Start, Failure::NotReady, out);
+            }
+            // The ring may have taken the namespaces of another member's file.
+            if std::mem::take(&mut op.was_early) && !namespace.is_some_and(|it| has(ring, it)) {
+                return self.end(&op, Err(Failure::NotReady), out);
+            }
+        }
         let is_change = op.change.is_none() && self.is_change(&op, ring);
         if op.change.is_some() || is_change && matches!(op.client, Client::Caller(_)) {
             return self.begin_change(now, op, out);
@@ -139,6 +152,12 @@ impl Coordinator {
             .as_ref()
             .is_some_and(|ring| ring.layout_epoch(op.partition) != op.layout_epoch)
     }
+}
+
+/// Whether `namespace` is agreed or defined in `ring`.
+fn has(ring: &Ring, namespace: NamespaceId) -> bool {
+    let mut defined = ring.definitions().into_iter().flat_map(|all| all.keys());
+    ring.is_agreed(namespace) || defined.any(|name| NamespaceId::of(name) == namespace)
 }
 
 /// Sets the replicas of a command and its quorums.

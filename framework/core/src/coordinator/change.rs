@@ -92,14 +92,18 @@ impl Tickets {
 impl Coordinator {
     /// Whether `op` must run as a change under `ring`.
     pub(super) fn is_change(&self, op: &Op, ring: &Ring) -> bool {
-        let own_name = || Some(NamespaceId::of(self.apps.get(op.app)?.name()));
         let namespace = match op.plan.kind {
             Kind::Read | Kind::Led => return false,
             Kind::Change => return true,
             Kind::Write | Kind::Clocked => op.namespace,
-            Kind::Primary => op.namespace.or_else(own_name),
+            Kind::Primary => self.namespace_of(op),
         };
         namespace.is_some_and(|namespace| ring.is_agreed(namespace))
+    }
+
+    /// The namespace of `op`, or else the name of its app.
+    pub(super) fn namespace_of(&self, op: &Op) -> Option<NamespaceId> {
+        op.namespace.or_else(|| Some(NamespaceId::of(self.apps.get(op.app)?.name())))
     }
 
     /// Whether `op` began as a plain write, and its namespace has since become agreed.

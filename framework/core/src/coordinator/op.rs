@@ -93,6 +93,8 @@ pub struct Op {
     /// Whether it was planned as [`Kind::Clocked`](crate::app::Kind::Clocked). It runs as a write whose
     /// first attempt only asks for versions.
     pub is_clocked: bool,
+    /// Whether it has waited for the ring to get its namespace.
+    pub was_early: bool,
     /// The replicas that this attempt of a sloppy write no longer relies on.
     pub late: Replicas,
     /// What a write has found under its first stamp. See `first_reply.rs`.

@@ -6,7 +6,8 @@
 //! replica is the one behind. A primary command whose primary is down also waits, since a new
 //! primary will be named. A command that fails because replicas are down fails at once: no ring
 //! brings them back. The exception is a node that has just started and may not be linked to all
-//! live peers. It retries the peers it has not reached yet.
+//! live peers. It retries the peers it has not reached yet. A command of a new app waits until the
+//! ring has that app's namespaces.
 //!
 //! A write whose consistency changes meanwhile starts again. It ends in doubt instead if it has lost
 //! its reply (see `first_reply.rs`).

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::actor::{Actor, Instant, Now, Outbox};
 use crate::clocks::ClockBounds;
-use crate::id::{CallerId, Epoch, NodeId, NodeName, RequestId, Seat};
+use crate::id::{CallerId, Epoch, NamespaceId, NodeId, NodeName, RequestId, Seat};
 use crate::membership::{self, Fact, Membership};
 use crate::options::Options;
 use crate::peer::{Body, Message, Request, Response};
@@ -190,6 +190,8 @@ impl Control {
     pub fn view_of_shards(&self) -> View {
         let health = Health::clone(&self.view.health).with_trust(self.trust.clone());
         let health = health.with_options(self.options.clone());
+        let added = self.told.iter().flat_map(|ring| self.reconfigurator.added(ring));
+        let health = health.with_added(added.map(|name| NamespaceId::of(name)).collect());
         let health = if self.has_old_wire { health.with_old_wire() } else { health };
         View { ring: self.told.clone(), health: Arc::new(health) }
     }

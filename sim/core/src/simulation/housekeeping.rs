@@ -26,7 +26,7 @@ const EVICT_AFTER: Duration = Duration::from_secs(60);
 const VALUE: [u8; 100] = [7; 100];
 
 /// A cluster with disks, whose transfers have their default settings.
-fn cluster(nodes: u8, spares: u8) -> Cluster {
+pub(super) fn cluster(nodes: u8, spares: u8) -> Cluster {
     let mut cluster = Cluster::new(nodes + spares, 3);
     cluster.spares = (nodes..nodes + spares).map(NodeIndex).collect();
     cluster.disk = Some(Duration::from_micros(50)..=Duration::from_micros(200));

@@ -369,3 +369,20 @@ fn a_write_of_all_that_one_took_before_and_nobody_now_does_not_take_effect_again
     assert_eq!(world.led, None);
     assert!(world.reply().unwrap().as_ref().unwrap_err().may_have_happened());
 }
+
+#[test]
+fn a_command_of_a_new_app_runs_only_under_a_ring_that_has_its_namespace() {
+    let own = <sample::Notes as crate::app::App>::NAME;
+    for agreed in [own, "another"] {
+        let mut world = World::primary();
+        let health = Health::clone(&world.coordinator.view.health);
+        let health = Arc::new(health.with_added(vec![crate::id::NamespaceId::of(own)]));
+        world.tell(In::View(View { ring: Some(Arc::clone(&world.ring)), health }));
+        world.ask(Plan::read(3, 2), &get("k"));
+        world.pass(millis(50));
+        assert_eq!((world.reply(), world.sent.len()), (None, 0));
+        world.learn(Arc::new(world.ring.agree_on(world.now.wall, [agreed.to_owned()].into())));
+        assert_eq!(world.sent.is_empty(), agreed != own);
+        assert_eq!(world.reply(), (agreed != own).then_some(&Err(Failure::NotReady)));
+    }
+}

@@ -230,12 +230,19 @@ impl Reconfigurator {
         self.agreed.iter().filter(is_own).filter(|name| check_name(name).is_ok())
     }
 
-    /// The agreed namespaces of the next ring, if this member has an app that the cluster was not founded with.
+    /// The namespaces of this member's apps that the cluster was not founded with, and that `ring` still lacks.
+    pub(crate) fn added(&self, ring: &Ring) -> impl Iterator<Item = &String> {
+        let (is_member, is_first) =
+            (ring.member(self.seat).is_some(), self.has_first_definitions(ring));
+        let all = self.of_apps(ring).chain(self.definitions.keys().filter(move |_| is_first));
+        all.filter(move |name| is_member && ring.is_unchosen(name))
+    }
+
+    /// The agreed namespaces of the next ring, if any are [added](Self::added).
     pub(super) fn with_new_apps(&self, ring: &Ring) -> Option<BTreeSet<String>> {
-        let mut new = self.of_apps(ring).filter(|name| ring.is_unchosen(name)).peekable();
-        let has_new = new.peek().is_some() || self.has_first_definitions(ring);
-        let is_due = has_new && ring.member(self.seat).is_some();
-        is_due.then(|| new.chain(ring.agreed()).cloned().collect())
+        self.added(ring).next()?;
+        let new = self.of_apps(ring).filter(|name| ring.is_unchosen(name));
+        Some(new.chain(ring.agreed()).cloned().collect())
     }
 
     /// The ring with those `agreed` namespaces. If it has the first definitions too, no node goes by its own file.
