@@ -85,7 +85,19 @@ impl NamespaceAdmin {
     /// [`AdminError`] gives the cause, here and in all methods below.
     pub fn list(&self) -> Result<NamespaceList, AdminError> {
         let Found { ring, store, .. } = self.find(DEFAULT)?;
-        Ok(store.namespaces().report(&ring))
+        let (mut list, is_awaited) =
+            (store.namespaces().report(&ring), ring.awaits(&store.definitions()));
+        let declared = self.handle.declared_namespaces();
+        for it in &mut list.namespaces {
+            match declared.get(&it.name) {
+                Some((_, n)) => {
+                    it.n = n.map_or(ring.replicas(), |n| n.min(ring.replicas()));
+                    (it.r, it.w) = (it.n / 2 + 1, it.n / 2 + 1);
+                }
+                None => it.is_changing |= is_awaited,
+            }
+        }
+        Ok(list)
     }
 
     /// One namespace.
@@ -96,6 +108,7 @@ impl NamespaceAdmin {
 
     /// Creates a namespace, unless it exists with these settings. Its `n` defaults to that of `default`.
     pub async fn create(&self, name: &str, settings: Patch) -> Result<Epoch, AdminError> {
+        self.check_own(name)?;
         self.define(name, |Found { store, definition, .. }| {
             let n = store.namespaces().settings(&Namespace::default()).n;
             let empty = Definition {
@@ -131,8 +144,16 @@ impl NamespaceAdmin {
         if name == DEFAULT {
             return Err(Flaw::new("name", "the default namespace cannot be dropped").into());
         }
+        self.check_own(name)?;
         let close = |found: &Found| found.definition.map(closed).ok_or_else(|| unknown(name));
         self.define(name, |found| close(found).map(Some)).await
+    }
+
+    /// The ring knows a namespace by its name alone, so the order would change the other app's consistency.
+    fn check_own(&self, name: &str) -> Result<(), Flaw> {
+        let flaw =
+            |(app, _)| Flaw::new("name", format!("the app {app} has a namespace of this name"));
+        self.handle.declared_namespaces().remove(name).map(flaw).map_or(Ok(()), Err)
     }
 
     async fn check_no_queues(&self, name: &str) -> Result<(), AdminError> {

@@ -215,10 +215,8 @@ fn launch_node(
     source: Box<dyn Source>,
 ) -> Result<Node<AnyApp>, CommandFailure> {
     let name = settings.name.clone();
-    let mut builder = Node::builder().config(settings).discovery(source).any_apps();
-    for app in &server.apps {
-        builder = (app.add)(config, builder).or_exit(Exit::Config)?;
-    }
+    let builder = server.builder(config).or_exit(Exit::Config)?;
+    let mut builder = builder.config(settings).discovery(source);
     if let Some(when_full) = config.data.when_full {
         builder = builder.when_full(when_full.into());
     }

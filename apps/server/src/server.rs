@@ -68,7 +68,7 @@ pub struct Server {
 pub(crate) struct AddedApp {
     name: &'static str,
     kind: TypeId,
-    pub add: Arc<AddApp>,
+    add: Arc<AddApp>,
     pub handle: fn(&Node<AnyApp>) -> Box<dyn Any + Send + Sync>,
 }
 
@@ -252,6 +252,18 @@ impl Server {
 
     pub(crate) fn has_app(&self, name: &str) -> bool {
         self.apps.iter().any(|it| it.name == name)
+    }
+
+    /// A builder with the apps that `config` makes.
+    pub(crate) fn builder(&self, config: &NodeConfig) -> anyhow::Result<Builder<AnyApp>> {
+        let none = Node::builder().any_apps();
+        let builder = self.apps.iter().try_fold(none, |builder, app| (app.add)(config, builder))?;
+        if let Some((name, app)) = builder.shared_namespace() {
+            anyhow::bail!(
+                "namespaces.{name}: the app {app} has a namespace of this name; choose another"
+            );
+        }
+        Ok(builder)
     }
 
     /// Reports the mistakes of the program's author.

@@ -1,5 +1,6 @@
 //! An app's copy outside the shards, which follows the namespaces of the ring.
 
+use std::collections::BTreeMap;
 use std::sync::MutexGuard;
 
 use peer_ring_core::app::{App, Apps};
@@ -20,6 +21,13 @@ impl<A: App> Handle<A> {
     #[must_use]
     pub fn current_app(&self) -> A {
         self.defined().app.clone()
+    }
+
+    /// See [`Apps::declared`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn declared_namespaces(&self) -> BTreeMap<String, (&'static str, Option<u8>)> {
+        self.shared.current_apps().declared()
     }
 
     /// Whether owners compare their records in the background. Caches and sloppy writes need that.

@@ -60,6 +60,7 @@ pub fn node(server: &Server, options: &NodeArgs) -> Result<Exit, CommandFailure>
     if options.check {
         let of_files = config.load_security().or_exit(Exit::Config)?.doubts(config);
         config.check_files().or_exit(Exit::Config)?;
+        drop(server.builder(config).or_exit(Exit::Config)?);
         say("the configuration is valid");
         // The node itself reports when it cannot record.
         for doubt in fitted.doubts.iter().chain(&of_files).chain(&machine::doubts(config)) {

@@ -36,6 +36,23 @@ fn an_app_of_a_later_release_becomes_agreed_and_takes_an_operator_s_orders() {
 }
 
 #[test]
+fn the_store_takes_no_name_of_another_app_and_lends_it_no_settings() {
+    let both = || Server::new().store().app(Shop { step: 1 });
+    let (code, said) = Place::new().refusal(both(), "namespaces: {shop: {consistency: quorum}}");
+    assert!(code == 78 && said.contains("namespaces.shop: the app shop has"), "{code}: {said}");
+    let place = Place::new();
+    let _node = place.start(both(), "namespaces: {default: {ttl_ms: 60000}}");
+    let created =
+        place.client().put("/v1/namespaces/shop", r#"{"consistency": "quorum"}"#).unwrap();
+    assert!(created.status == 400 && created.body.contains("the app shop has"), "{}", created.body);
+    assert!(is_agreed(&place));
+    let listed = place.client().get("/v1/namespaces").unwrap().json();
+    let ttl = |it: &serde_json::Value| (it["name"].to_string(), it["ttl_ms"].as_u64());
+    let ttls: Vec<_> = listed["namespaces"].as_array().unwrap().iter().map(ttl).collect();
+    assert_eq!(ttls, [("\"default\"".into(), Some(60_000)), ("\"shop\"".into(), None)]);
+}
+
+#[test]
 fn the_code_beside_one_app_reaches_the_others() {
     let (place, (found, told)) = (Place::new(), std::sync::mpsc::channel());
     let look = move |node: AppHandle<Shop>| found.send(node.handle_of::<Kv>().is_some()).unwrap();

@@ -1,6 +1,6 @@
 //! Type-erased apps, so that one node can run several.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
@@ -344,6 +344,31 @@ impl Apps {
     #[must_use]
     pub fn definitions(&self) -> Definitions {
         self.each.iter().flat_map(|(_, app)| app.definitions()).collect()
+    }
+
+    /// The namespaces that an app has without a [definition](App::definitions). Each has that app's name, and its
+    /// largest declared replica count.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn declared(&self) -> BTreeMap<String, (&'static str, Option<u8>)> {
+        let mut all = BTreeMap::new();
+        for (_, app) in &self.each {
+            let (defined, n) = (app.definitions(), app.replica_counts().into_iter().max());
+            let own = app.agreed_namespaces().into_iter().filter(|it| !defined.contains_key(it));
+            all.extend(own.map(|name| (name, (app.name(), n))));
+        }
+        all
+    }
+
+    /// A namespace that one app defines and another declares, with that other app.
+    ///
+    /// The ring knows a namespace by its name alone, so the definition would decide the other app's consistency.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn shared_namespace(&self) -> Option<(String, &'static str)> {
+        let defined = self.definitions();
+        let shared = self.declared().into_iter().find(|(name, _)| defined.contains_key(name));
+        shared.map(|(name, (app, _))| (name, app))
     }
 
     /// See [`App::define`].

@@ -44,6 +44,15 @@ impl Ring {
         self.with(self.parts_with(configured, self.epoch()))
     }
 
+    /// Whether the `configured` namespaces are those of an app that the cluster has never had. Then a ring to come
+    /// takes them from the file of one member.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn awaits(&self, configured: &Definitions) -> bool {
+        let is_first = self.definitions().is_none() && !configured.is_empty();
+        is_first && configured.keys().all(|name| self.is_unchosen(name))
+    }
+
     /// The next ring, with the `configured` namespaces of an app that the cluster was not founded with.
     pub(crate) fn adopting(
         &self,

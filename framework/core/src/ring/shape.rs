@@ -267,13 +267,15 @@ impl Ring {
             .any(Definition::is_logged)
     }
 
-    /// `configured` as this ring would adopt them: none has more replicas than there are owners, and
-    /// none is logged.
+    /// `configured` as this ring would adopt them: none has more replicas than there are owners, or
+    /// a quorum above that, and none is logged.
     #[must_use]
     pub fn adopted(&self, configured: &Definitions) -> Definitions {
         let mut definitions = configured.clone();
         for it in definitions.values_mut() {
             (it.n, it.logged_since) = (self.register(it.n), Epoch::NONE);
+            let all = NonZeroU8::new(it.n);
+            (it.r, it.w) = (it.r.min(all), it.w.min(all));
         }
         definitions
     }

@@ -175,6 +175,13 @@ impl<A> Builder<A> {
         self
     }
 
+    /// See [`Apps::shared_namespace`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn shared_namespace(&self) -> Option<(String, &'static str)> {
+        self.apps.shared_namespace()
+    }
+
     /// Another name for adding one more app with [`Builder::app`].
     #[must_use]
     pub fn also<B: App + Sync>(mut self, app: B) -> Self {

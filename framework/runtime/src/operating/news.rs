@@ -41,6 +41,7 @@ impl HandleState {
         let (mut view, mut news) = (self.view.clone(), ChangeLogger::default());
         let mut apps = self.configured_apps();
         let configured = apps.definitions();
+        let mut compared_at = None;
         let mut looks = interval(LOOK_EVERY);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -64,6 +65,14 @@ impl HandleState {
                 }
             }
             news.define(&view, &mut apps);
+            let defined_at = view.ring.as_ref().map(|ring| ring.defined_at());
+            if std::mem::replace(&mut compared_at, defined_at) != defined_at
+                && let Some((name, app)) = apps.shared_namespace()
+            {
+                tracing::warn!(
+                    "the store's namespace {name} has the name of one of the app {app}, and decides its consistency; rename one of them"
+                );
+            }
             for note in news.consistencies(&view, &apps).into_iter().filter(|_| !self.is_sidecar) {
                 note.map_or_else(|it| tracing::warn!("{it}"), |it| tracing::info!("{it}"));
             }
@@ -105,8 +114,7 @@ impl ChangeLogger {
             "ring.partitions is {ours}, and is ignored: the cluster has {theirs}; `peer-ring ring apply --partitions` changes that"
         )));
         let Some(defined) = ring.definitions() else {
-            // The next ring takes those of an added store from a member's file.
-            let is_added = configured.keys().all(|name| ring.is_unchosen(name));
+            let is_added = ring.awaits(configured);
             let logged = configured.iter().filter(|(_, it)| it.is_logged() && !is_added);
             lines.extend(logged.map(|(name, _)| format!(
                 "namespaces.{name}.history_ms is ignored: the cluster was founded without it; `peer-ring namespace set {name} --history TIME` changes that"

@@ -48,7 +48,8 @@ impl Namespaces {
     pub fn report(&self, ring: &Ring) -> NamespaceList {
         let agreed = ring.agreed().iter().filter_map(|name| Namespace::new(name).ok());
         let others = agreed.filter(|it| self.definition(it).is_none()).map(|it| {
-            let definition = Definition { settings: *self.settings(&it), ..Definition::default() };
+            let settings = Settings { ttl_ms: None, ..*self.settings(&it) };
+            let definition = Definition { settings, ..Definition::default() };
             (it, definition)
         });
         let all = self.definitions().chain(others);

@@ -233,7 +233,7 @@ impl Reconfigurator {
     /// The namespaces of this member's apps that the cluster was not founded with, and that `ring` still lacks.
     pub(crate) fn added(&self, ring: &Ring) -> impl Iterator<Item = &String> {
         let (is_member, is_first) =
-            (ring.member(self.seat).is_some(), self.has_first_definitions(ring));
+            (ring.member(self.seat).is_some(), ring.awaits(&self.definitions));
         let all = self.of_apps(ring).chain(self.definitions.keys().filter(move |_| is_first));
         all.filter(move |name| is_member && ring.is_unchosen(name))
     }
@@ -247,16 +247,10 @@ impl Reconfigurator {
 
     /// The ring with those `agreed` namespaces. If it has the first definitions too, no node goes by its own file.
     pub(super) fn add_apps(&self, now: Now, ring: &Ring, agreed: BTreeSet<String>) -> Ring {
-        match self.has_first_definitions(ring) {
+        match ring.awaits(&self.definitions) {
             true => ring.adopting(now.wall, &self.definitions, agreed),
             false => ring.agree_on(now.wall, agreed),
         }
-    }
-
-    /// Whether this node's apps define namespaces, and the cluster has never had one of them.
-    fn has_first_definitions(&self, ring: &Ring) -> bool {
-        let is_first = ring.definitions().is_none() && !self.definitions.is_empty();
-        is_first && self.definitions.keys().all(|name| ring.is_unchosen(name))
     }
 
     fn leave(&mut self, now: Now, out: &mut Outbox<Out>) -> Result<Epoch, OrderRefused> {

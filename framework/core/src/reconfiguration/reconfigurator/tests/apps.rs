@@ -114,6 +114,17 @@ fn the_first_member_with_an_added_store_defines_its_namespaces_for_all() {
 }
 
 #[test]
+fn an_added_store_gets_no_quorum_above_the_replicas_of_the_ring() {
+    let mut nodes = founded(FEATURE_LEVEL);
+    configure(&mut nodes, "carts");
+    let [one, four] = [1, 4].map(std::num::NonZeroU8::new);
+    nodes.definitions.values_mut().for_each(|it| (it.n, it.r, it.w) = (4, one, four));
+    restart(&mut nodes, &["a"]);
+    let carts = nodes.ring("b").definitions().unwrap()["carts"].clone();
+    assert_eq!((carts.n, carts.r, carts.w.map(u8::from)), (3, one, Some(3)));
+}
+
+#[test]
 fn an_upgraded_cluster_goes_on_with_the_namespaces_of_its_files() {
     let mut nodes = founded(FEATURE_LEVEL - 1);
     configure(&mut nodes, "carts");
