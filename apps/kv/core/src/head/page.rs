@@ -74,15 +74,7 @@ impl Page {
 
     #[inline]
     pub fn entries(&self) -> impl Iterator<Item = Entry<'_>> {
-        let mut at = 1;
-        std::iter::from_fn(move || {
-            let start = at;
-            let (key_bytes, value_bytes) = (self.length(&mut at)?, self.length(&mut at)?);
-            let (key, rest) = self.0.get(at..)?.split_at_checked(key_bytes)?;
-            let value = rest.get(..value_bytes)?;
-            at += key_bytes + value_bytes;
-            Some(Entry { key, value, span: start..at })
-        })
+        Entries { rest: self.0.get(1..).unwrap_or_default(), end: self.end() }
     }
 
     /// Whether all its bytes are entries, and those of a branch name pages that hold something.
@@ -181,20 +173,47 @@ impl Page {
             last.map(|last| first.iter().zip(last.key).take_while(|(a, b)| a == b).count());
         first[..shared.map_or(first.len(), |shared| first.len().min(shared + 1))].to_vec()
     }
+}
 
-    #[inline]
-    fn length(&self, at: &mut usize) -> Option<usize> {
+/// The entries in the rest of a page, which has `end` bytes in all.
+struct Entries<'p> {
+    rest: &'p [u8],
+    end: usize,
+}
+
+impl<'p> Iterator for Entries<'p> {
+    type Item = Entry<'p>;
+
+    /// A search decodes dozens of entries, and needs only a part of each.
+    #[inline(always)]
+    fn next(&mut self) -> Option<Entry<'p>> {
+        let (key_bytes, value_bytes, rest) = match *self.rest {
+            [key, value, ref rest @ ..] if key | value < 0x80 => (key.into(), value.into(), rest),
+            _ => long_lengths(self.rest)?,
+        };
+        let (entry, rest) = rest.split_at_checked(key_bytes + value_bytes)?;
+        let (key, value) = entry.split_at(key_bytes);
+        let span = self.end - self.rest.len()..self.end - rest.len();
+        self.rest = rest;
+        Some(Entry { key, value, span })
+    }
+}
+
+/// The two lengths at the start of `bytes`, and what follows them.
+#[inline(never)]
+fn long_lengths(mut bytes: &[u8]) -> Option<(usize, usize, &[u8])> {
+    let mut length = || {
         let mut length = 0;
         for shift in [0, 7, 14, 21, 28] {
-            let byte = *self.0.get(*at)?;
-            *at += 1;
+            let byte = *bytes.split_off_first()?;
             length |= usize::from(byte & 0x7f) << shift;
             if byte < 0x80 {
                 return Some(length);
             }
         }
         None
-    }
+    };
+    Some((length()?, length()?, bytes))
 }
 
 impl From<Vec<u8>> for Page {
@@ -218,6 +237,13 @@ impl Entry<'_> {
 }
 
 impl Child {
+    /// The same child when so many entries and bytes have been added below it.
+    pub fn grown(self, count: i64, bytes: i64) -> Self {
+        let count = self.weight.count.saturating_add_signed(count);
+        let bytes = self.weight.bytes.saturating_add_signed(bytes);
+        Self { weight: Weight { count, bytes }, ..self }
+    }
+
     fn encode(self) -> [[u8; 8]; 3] {
         [self.number, self.weight.count, self.weight.bytes].map(u64::to_be_bytes)
     }

@@ -233,11 +233,9 @@ impl<'s> Tree<'s> {
 
     /// Removes an entry, and returns its value.
     pub fn remove(&mut self, key: &[u8]) -> Result<Option<Vec<u8>>> {
-        let mut found = None;
-        let rank =
-            self.pages.look(&self.root, At::Key(key), &mut |it| found = Some(it.to_vec()))?;
-        self.remove_ranks(rank..rank + u64::from(found.is_some()))?;
-        Ok(found)
+        let Some((value, _)) = self.pages.remove_key(&mut self.root, key)? else { return Ok(None) };
+        self.len = self.len.saturating_sub(1);
+        self.lower_root().map(|()| Some(value))
     }
 
     /// Removes the entries of these ranks. A leaf that goes as a whole is not read, and nor are most branches of a large range.
@@ -247,12 +245,16 @@ impl<'s> Tree<'s> {
         }
         self.pages.remove(&mut self.root, ranks)?;
         self.len = self.root.weight().count;
+        self.lower_root()
+    }
+
+    /// Replaces a root that has one child by that child, and one that has none by an empty leaf.
+    fn lower_root(&mut self) -> Result<()> {
         while self.root.height() > 0 {
-            let first_two: Vec<_> = self.root.entries().take(2).map(|it| it.child()).collect();
-            match first_two[..] {
-                [] => self.root = Page::empty(0),
+            match [0, 1].map(|at| self.root.entries().nth(at).map(|it| it.child())) {
+                [None, _] => self.root = Page::empty(0),
                 // A full leaf stays where it is, or it would move at each push and pop.
-                [only]
+                [Some(only), None]
                     if self.root.height() > 1 || only.weight.bytes < LEAF_BYTES_MAX as u64 / 2 =>
                 {
                     self.root = self.pages.take(only, &self.root)?.0;
@@ -296,7 +298,7 @@ impl<'s> Tree<'s> {
             let child = self.pages.add(std::mem::replace(&mut self.root, above));
             self.root.insert_child(1, b"", child);
         }
-        let (old, _) = self.pages.write(&mut self.root, at, write)?;
+        let old = self.pages.write(&mut self.root, at, write)?.old;
         self.len += u64::from(old.is_none());
         Ok(old)
     }

@@ -1,5 +1,6 @@
 //! How a command goes down a tree: it finds, walks, splits and frees the pages below the root.
 
+use std::cmp::Ordering;
 use std::ops::{ControlFlow, Range};
 
 use super::{At, PREFETCHED_BYTES_MAX, Pages, Result, Visit, Write};
@@ -30,6 +31,16 @@ pub(super) struct Spot {
     /// Where its value begins.
     value_at: usize,
     before: u64,
+}
+
+/// What a write has done below a page.
+pub(super) struct Written {
+    /// The value that it has replaced.
+    pub old: Option<Vec<u8>>,
+    /// Where the entry lies, if the page is a leaf.
+    span: Range<usize>,
+    /// The bytes that the leaves have gained.
+    gained_bytes: i64,
 }
 
 impl Pages<'_> {
@@ -88,19 +99,20 @@ impl Pages<'_> {
         Ok(ControlFlow::Continue(()))
     }
 
-    /// Returns the value that was replaced, and where the entry lies if `page` is a leaf.
     pub(super) fn write(
         &mut self,
         page: &mut Page,
         at: At<'_>,
         write: Write<'_>,
-    ) -> Result<(Option<Vec<u8>>, Range<usize>)> {
+    ) -> Result<Written> {
         if page.height() == 0 {
             let Spot { span, value_at, .. } = Spot::find(page, at);
             let is_replaced = write.replaces && !span.is_empty();
             let old = is_replaced.then(|| page.as_bytes()[value_at..span.end].to_vec());
             let span = if is_replaced { span } else { span.start..span.start };
-            return Ok((old, page.replace(span, write.key, write.value)));
+            let old_bytes = span.len() as i64;
+            let span = page.replace(span, write.key, write.value);
+            return Ok(Written { old, gained_bytes: span.len() as i64 - old_bytes, span });
         }
         let Way { child, span, at, .. } = Way::find(page, at)?;
         let (mut below, has_changed) = self.take(child, page)?;
@@ -116,12 +128,16 @@ impl Pages<'_> {
             page.set_child(span.end, first);
             page.insert_child(span.end, &separator, second);
             self.held.insert(child.number, (below, has_changed));
-            return Ok((None, 0..0));
+            return Ok(Written { old: None, span: 0..0, gained_bytes: new.weight.bytes as i64 });
         }
-        let (old, newest) = self.write(&mut below, at, write)?;
+        let Written { old, span: newest, gained_bytes } = self.write(&mut below, at, write)?;
         let has_grown = old.is_none() || below.height() > 0 || below.end() > LEAF_BYTES_MAX;
         let pieces = if is_full && has_grown { below.split(newest) } else { Vec::new() };
-        page.set_child(span.end, Child { weight: below.weight(), ..child });
+        let child = match pieces.is_empty() {
+            true => child.grown(old.is_none().into(), gained_bytes),
+            false => Child { weight: below.weight(), ..child },
+        };
+        page.set_child(span.end, child);
         let before = std::iter::once(&below).chain(&pieces);
         let separators: Vec<_> =
             pieces.iter().zip(before).map(|(it, before)| it.separator(before)).collect();
@@ -130,7 +146,33 @@ impl Pages<'_> {
             end = page.insert_child(end, &separator, self.add(piece));
         }
         self.held.insert(child.number, (below, true));
-        Ok((old, 0..0))
+        Ok(Written { old, span: 0..0, gained_bytes })
+    }
+
+    /// Removes the entry of `key`. Returns its value, and its size in its leaf.
+    pub(super) fn remove_key(
+        &mut self,
+        page: &mut Page,
+        key: &[u8],
+    ) -> Result<Option<(Vec<u8>, i64)>> {
+        if page.height() == 0 {
+            let Spot { span, value_at, .. } = Spot::find(page, At::Key(key));
+            let entry = || (page.as_bytes()[value_at..span.end].to_vec(), span.len() as i64);
+            return Ok((!span.is_empty()).then(entry).inspect(|_| page.remove(span)));
+        }
+        let Way { child, span, .. } = Way::find(page, At::Key(key))?;
+        let (mut below, has_changed) = self.take(child, page)?;
+        let removed = self.remove_key(&mut below, key)?;
+        if below.is_empty() {
+            self.free(child.number);
+            page.remove(span);
+            return Ok(removed);
+        }
+        if let Some((_, bytes)) = removed {
+            page.set_child(span.end, child.grown(-1, -bytes));
+        }
+        self.held.insert(child.number, (below, has_changed || removed.is_some()));
+        Ok(removed)
     }
 
     pub(super) fn remove(&mut self, page: &mut Page, ranks: Range<u64>) -> Result<()> {
@@ -212,7 +254,7 @@ impl<'k> Way<'k> {
         for entry in entries {
             let after = before.saturating_add(chosen.child().weight.count);
             let is_past = match at {
-                At::Key(key) => entry.key > key,
+                At::Key(key) => compare(entry.key, key).is_gt(),
                 At::Rank(rank) => after > rank,
             };
             if is_past {
@@ -230,7 +272,7 @@ impl Spot {
         let (mut before, mut end) = (0, 1);
         for entry in leaf.entries() {
             let order = match at {
-                At::Key(key) => entry.key.cmp(key),
+                At::Key(key) => compare(entry.key, key),
                 At::Rank(rank) => before.cmp(&rank),
             };
             if order.is_eq() {
@@ -246,6 +288,18 @@ impl Spot {
             (before, end) = (before + 1, entry.span.end);
         }
         Self { span: end..end, value_at: end, before }
+    }
+}
+
+/// Compares two keys. Most differ in their first eight bytes, which takes no call of `memcmp`.
+#[inline(always)]
+fn compare(one: &[u8], other: &[u8]) -> Ordering {
+    match (one.first_chunk(), other.first_chunk()) {
+        (Some(one), Some(other)) if one != other => {
+            u64::from_be_bytes(*one).cmp(&u64::from_be_bytes(*other))
+        }
+        (Some(_), Some(_)) => one.cmp(other),
+        _ => one.iter().cmp(other),
     }
 }
 
