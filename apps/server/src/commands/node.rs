@@ -15,7 +15,8 @@ use crate::{logging, serving};
 #[command(after_help = "\
 Environment variables override the file. A field's variable is PEER_RING_ plus its path in upper
 case, joined by _: PEER_RING_REQUESTS_TIMEOUT_MS sets requests.timeout_ms. Text is trimmed, and
-taken literally unless it is in quotes. An empty value or null unsets a field. The rest is YAML.
+taken literally unless it is in quotes. null unsets a field. So does an empty value, except that
+it is refused where the file sets a secret, or a field of data, tls or users. The rest is YAML.
 
 SIGHUP reloads the file, as `peer-ring config reload` does. Certificates and users need no signal.
 

@@ -77,13 +77,27 @@ pub fn overlay(
                 false => wrong(error.problem),
             }
         };
-        put(&mut whole, path, value(&config, path, text).map_err(unfit)?);
+        let value = value(&config, path, text).map_err(unfit)?;
+        if text.trim().is_empty() && is_vital(&config, path) && take(&whole, path) != value {
+            let field = path.join(".");
+            return Err(wrong(format!(
+                "is empty, and would switch {field} off: say null for that"
+            )));
+        }
+        put(&mut whole, path, value);
         laid = tree::into_config(whole.clone(), &config).map_err(|it| wrong(it.to_string()))?;
     }
     match left.iter().find(|(name, _)| !is_service_link(name)) {
         Some((name, _)) => Err(no_such_field(name)),
         None => Ok(laid),
     }
+}
+
+/// Whether the field at `path` keeps data, keeps strangers out, or has a secret. A template leaves a variable empty
+/// where it lacks the value, and that must not switch such a field off.
+fn is_vital(config: &NodeConfig, path: &[String]) -> bool {
+    let has_secret = take(&tree::of(config), path) != take(&tree::without_secrets(config), path);
+    matches!(path[0].as_str(), "data" | "tls" | "users") || has_secret
 }
 
 /// The index of the variable whose field lies nearest to the root, and the paths of all fields that it may mean.

@@ -2,10 +2,12 @@
 
 use std::borrow::Cow;
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use serde_saphyr::granit_parser::{Event, Parser, ScalarStyle};
 use serde_saphyr::{Error, MessageFormatter, RenderOptions, SnippetMode, UserMessageFormatter};
 
 use super::NodeConfig;
@@ -16,8 +18,8 @@ use super::written::FieldDeserializer;
 /// The start of the error message for a list or block where a string is expected.
 pub const IS_TEXT: &str = "must be text";
 
-const HAS_REST: &str = "has a name without a value after a comma: put text that has a comma in \
-                        quotes, and a colon and a space after each name";
+const HAS_REST: &str = "has an unknown name after a comma: put text that has a comma in quotes, \
+                        and a colon and a space after each name";
 
 /// An error in a YAML text.
 #[derive(Debug)]
@@ -61,12 +63,31 @@ pub fn parse(defaults: &NodeConfig, text: &str) -> Result<NodeConfig, YamlError>
         let node = parse_blocks(text, &is_of_node).map_err(|it| with_sections(it, defaults))?;
         let mut sections = defaults.sections.clone();
         written.take().into_iter().try_for_each(|name| sections.read(name, text))?;
+        check_anchors(text)?;
         Ok(NodeConfig { sections, parts: defaults.parts.clone(), ..node })
     };
     parse().map_err(|error| match may_be_shown(defaults, text) {
         true => error,
         false => without_secrets(without_rest(error, text), &defaults.sections),
     })
+}
+
+/// YAML reads `pin: &one` as an anchor and no value, which would switch the field off. Refuses such an anchor, unless an
+/// alias uses it.
+fn check_anchors(text: &str) -> Result<(), YamlError> {
+    let mut lines = BTreeMap::new();
+    for (event, span) in Parser::new_from_str(text).map_while(Result::ok) {
+        match event {
+            Event::Scalar(value, ScalarStyle::Plain, anchor @ 1.., _) if value == "~" => {
+                lines.insert(anchor, span.start.line() as u64);
+            }
+            Event::Alias(anchor) => _ = lines.remove(&anchor),
+            _ => {}
+        }
+    }
+    let Some(line) = lines.into_values().next() else { return Ok(()) };
+    let problem = "has a YAML anchor and no value: put text that begins with & in quotes".into();
+    Err(YamlError { field: String::new(), line: Some(line), problem, snippet: String::new() })
 }
 
 /// YAML reads `{pin: one,two}` as a `pin` and a name `two`. Removes such a name from `error`.
@@ -79,7 +100,8 @@ fn without_rest(error: YamlError, text: &str) -> YamlError {
     };
     let field = &error.field;
     let end = field.match_indices('.').map(|(at, _)| at).find(|at| is_rest(&field[at + 1..]));
-    if end.is_none() && !unknown_name(&error).is_some_and(is_rest) {
+    let may_be_rest = |name: &str| is_rest(name) || text.contains(&format!(",{name}"));
+    if end.is_none() && !unknown_name(&error).is_some_and(may_be_rest) {
         return error;
     }
     let field = field[..end.unwrap_or(field.len())].to_owned();

@@ -330,6 +330,8 @@ fn what_follows_a_comma_in_a_secret_is_not_shown() {
             assert!(said.contains("a comma in quotes") && !said.contains("rest"), "{said}");
         }
     }
+    let (_, said) = place.refusal(server.clone(), "mail: {key: a,rest: rest}");
+    assert!(said.contains("a comma in quotes") && !said.contains("rest"), "{said}");
     for (block, hint) in [("{key: a, prot: 1}", "`prot`"), ("{key: a,port: x}", "mail.port: ")] {
         let (_, said) = place.refusal(server.clone(), &format!("mail: {block}"));
         assert!(said.contains(hint), "{said}");

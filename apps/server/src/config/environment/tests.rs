@@ -50,6 +50,12 @@ fn text_that_yaml_takes_for_no_value_stays_text() {
     }
     let error = fixture::parse("data: {directory: !users }").unwrap_err().to_string();
     assert!(error.contains("has a YAML tag"), "{error}");
+    for text in ["data: {directory: &users }", "data:\n  directory: &users\n\nring: {}"] {
+        let error = fixture::parse(text).unwrap_err();
+        let line = Some(text.lines().take_while(|it| !it.contains('&')).count() as u64 + 1);
+        assert!(error.problem.contains("has a YAML anchor") && error.line == line, "{error}");
+    }
+    fixture::parse("x-none: &none\ndata: {directory: *none }\ncluster: &name shop").unwrap();
 }
 
 #[test]
@@ -141,6 +147,41 @@ fn a_field_of_a_namespace_leaves_the_rest_of_the_file() {
 fn null_and_nothing_switch_an_optional_field_off() {
     let config = with(&[("PEER_RING_LISTEN_RESP", "null"), ("PEER_RING_LISTEN_HTTP", "")]).unwrap();
     assert_eq!((config.listen.resp, config.listen.http), (None, None));
+}
+
+#[test]
+fn only_null_switches_off_the_directory_or_the_security_of_a_file() {
+    let text = "{data: {directory: /d, durability: always}, users: {file: /u}, tls: {key: /k}}";
+    let laid = |name: &str, value: &str| {
+        overlay(fixture::parse(text).unwrap(), &[(format!("{PREFIX}{name}"), value.to_owned())])
+    };
+    for name in ["DATA_DIRECTORY", "DATA_DURABILITY", "USERS_FILE", "TLS_KEY"] {
+        let error = laid(name, " ").unwrap_err().to_string();
+        assert!(error.contains(name) && error.ends_with("say null for that"), "{error}");
+        assert_ne!(laid(name, "null").unwrap(), fixture::parse(text).unwrap());
+    }
+    assert!(laid("DATA", "").is_err() && laid("USERS", "").is_err());
+    assert_eq!(laid("DATA_WHEN_FULL", "").unwrap(), fixture::parse(text).unwrap());
+}
+
+#[test]
+fn only_null_switches_off_a_secret() {
+    #[derive(Default, PartialEq, serde::Serialize, serde::Deserialize)]
+    #[serde(default)]
+    struct Mail {
+        key: Option<String>,
+        sender: Option<String>,
+    }
+    impl crate::Section for Mail {
+        const NAME: &'static str = "mail";
+        const SECRETS: &'static [&'static str] = &["key"];
+    }
+    let mut config = fixture::defaults();
+    config.sections.set(Mail { key: Some("k".into()), sender: Some("s".into()) });
+    let is_taken = |name: &str, value: &str| {
+        overlay(config.clone(), &[(format!("{PREFIX}MAIL_{name}"), value.to_owned())]).is_ok()
+    };
+    assert!(!is_taken("KEY", "") && is_taken("KEY", "null") && is_taken("SENDER", ""));
 }
 
 #[test]
