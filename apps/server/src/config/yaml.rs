@@ -95,13 +95,13 @@ fn without_rest(error: YamlError, text: &str) -> YamlError {
     let is_rest = |name: &str| {
         text.match_indices(name).any(|(at, _)| {
             let (before, after) = (text[..at].trim_end(), text[at + name.len()..].trim_start());
-            before.ends_with(',') && after.starts_with([',', '}', '#'])
+            let is_glued = text[..at].ends_with(',') && unknown_name(&error) == Some(name);
+            is_glued || before.ends_with(',') && after.starts_with([',', '}', '#'])
         })
     };
     let field = &error.field;
     let end = field.match_indices('.').map(|(at, _)| at).find(|at| is_rest(&field[at + 1..]));
-    let may_be_rest = |name: &str| is_rest(name) || text.contains(&format!(",{name}"));
-    if end.is_none() && !unknown_name(&error).is_some_and(may_be_rest) {
+    if end.is_none() && !unknown_name(&error).is_some_and(is_rest) {
         return error;
     }
     let field = field[..end.unwrap_or(field.len())].to_owned();
