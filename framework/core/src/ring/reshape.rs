@@ -46,11 +46,17 @@ impl Ring {
 
     /// Whether the `configured` namespaces are those of an app that the cluster has never had. Then a ring to come
     /// takes them from the file of one member.
+    ///
+    /// If they include `default`, that alone tells: the ring may know another of their names from another app.
     #[doc(hidden)]
     #[must_use]
     pub fn awaits(&self, configured: &Definitions) -> bool {
         let is_first = self.definitions().is_none() && !configured.is_empty();
-        is_first && configured.keys().all(|name| self.is_unchosen(name))
+        is_first
+            && match configured.get_key_value("default") {
+                Some((name, _)) => self.is_unchosen(name),
+                None => configured.keys().all(|name| self.is_unchosen(name)),
+            }
     }
 
     /// The next ring, with the `configured` namespaces of an app that the cluster was not founded with.

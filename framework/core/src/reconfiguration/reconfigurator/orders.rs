@@ -234,8 +234,8 @@ impl Reconfigurator {
     pub(crate) fn added(&self, ring: &Ring) -> impl Iterator<Item = &String> {
         let (is_member, is_first) =
             (ring.member(self.seat).is_some(), ring.awaits(&self.definitions));
-        let all = self.of_apps(ring).chain(self.definitions.keys().filter(move |_| is_first));
-        all.filter(move |name| is_member && ring.is_unchosen(name))
+        let new = self.of_apps(ring).filter(|name| ring.is_unchosen(name));
+        new.chain(self.definitions.keys().filter(move |_| is_first)).filter(move |_| is_member)
     }
 
     /// The agreed namespaces of the next ring, if any are [added](Self::added).

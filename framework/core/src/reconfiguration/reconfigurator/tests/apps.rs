@@ -114,6 +114,16 @@ fn the_first_member_with_an_added_store_defines_its_namespaces_for_all() {
 }
 
 #[test]
+fn an_added_store_is_defined_for_all_though_another_app_has_one_of_its_names() {
+    let mut nodes = founded(FEATURE_LEVEL);
+    ["default", "old"].iter().for_each(|name| configure(&mut nodes, name));
+    restart(&mut nodes, &["a"]);
+    let defined = nodes.ring("b").definitions().unwrap();
+    assert!(defined.keys().eq(["default", "old"]), "{defined:?}");
+    assert_eq!(agreed(&nodes), ["default", "old"]);
+}
+
+#[test]
 fn an_added_store_gets_no_quorum_above_the_replicas_of_the_ring() {
     let mut nodes = founded(FEATURE_LEVEL);
     configure(&mut nodes, "carts");
