@@ -14,13 +14,15 @@ use crate::change::{Check, Checked};
 use crate::entry::Entry;
 use crate::hlc::Stamp;
 use crate::record::Version;
-use crate::replica::{NotDone, Origin, ReplicaStore};
+use crate::replica::{NotDone, Origin, ReplicaStore, changes};
 use crate::watermarks::Watermark;
 
 impl ReplicaStore {
     pub(super) fn check_reads(&mut self, now: Now, check: &Check) -> Result<Checked, NotDone> {
         self.raise_checked_fence(check.fence);
-        self.merge(&check.bases, self.ignored_below(Origin::Here))?;
+        changes::check_credible(&check.bases)?;
+        self.note_displaced(&check.bases);
+        self.store_fresher(&check.bases, self.ignored_below(Origin::Here));
         let is_newer = |(key, read): &&(Bytes, _)| {
             self.table.get(key).is_some_and(|held| held.freshness > *read)
         };

@@ -1,8 +1,9 @@
 //! What the latest tombstones that came by repair have replaced.
 //!
-//! A repair may overtake the delete that wrote its tombstone. The delete then reads what the tombstone has replaced, as
-//! if it had arrived with it. That is late enough: the delete had begun by then. If that record is not kept, the delete
-//! reads itself, and its answer is an echo (see `coordinator/first_reply.rs`).
+//! A repair, or a mixed change that writes back what it has read, may overtake the delete that wrote its tombstone. The
+//! delete then reads what the tombstone has replaced, as if it had arrived with it. That is late enough: the delete had
+//! begun by then. If that record is not kept, the delete reads itself, and its answer is an echo (see
+//! `coordinator/first_reply.rs`).
 
 use bytes::Bytes;
 

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::app::Grant;
+use crate::change::{ChangeRequest, Check, Step};
 use crate::peer::Summarized;
 
 #[test]
@@ -87,6 +88,16 @@ fn a_delete_that_a_repair_has_overtaken_finds_what_its_tombstone_has_replaced() 
     assert_eq!(found_by_drop(&mut world, "old", 20), (false, version(12)));
     assert_eq!(found_by_drop(&mut world, "never", 20), (false, Version::NONE));
     assert_eq!(found_by_drop(&mut world, "k", 30), (false, version(20)));
+}
+
+#[test]
+fn so_does_one_that_the_check_of_a_change_has_overtaken() {
+    let mut world = World::primary();
+    world.apply(vec![entry("k", 2, 10)]);
+    let check = Check { bases: vec![tombstone_of("k", 20)], ..Check::default() };
+    let step = Step::Check(check.into());
+    world.asked(Request::Change(ChangeRequest { partition: PartitionId(0), n: 3, step }));
+    assert_eq!(found_by_drop(&mut world, "k", 20), (true, version(10)));
 }
 
 #[test]
