@@ -93,7 +93,7 @@ pub fn overlay(
     }
 }
 
-/// Whether the field at `path` keeps data, keeps strangers out, or has a secret. A template leaves a variable empty
+/// Whether the field at `path` is for storage or security, or holds a secret. A template leaves a variable empty
 /// where it lacks the value, and that must not switch such a field off.
 fn is_vital(config: &NodeConfig, path: &[String]) -> bool {
     let has_secret = take(&tree::of(config), path) != take(&tree::without_secrets(config), path);

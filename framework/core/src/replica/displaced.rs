@@ -1,4 +1,4 @@
-//! What the latest tombstones that came by repair have replaced.
+//! What the latest tombstones that came from other replicas have replaced.
 //!
 //! A repair, or a mixed change that writes back what it has read, may overtake the delete that wrote its tombstone. The
 //! delete then reads what the tombstone has replaced, as if it had arrived with it. That is late enough: the delete had

@@ -47,7 +47,7 @@ impl Ring {
     /// Whether the `configured` namespaces are those of an app that the cluster has never had. Then a ring to come
     /// takes them from the file of one member.
     ///
-    /// If they include `default`, that alone tells: the ring may know another of their names from another app.
+    /// If they include `default`, only that name is looked at, since another app may have one of the others.
     #[doc(hidden)]
     #[must_use]
     pub fn awaits(&self, configured: &Definitions) -> bool {
