@@ -8,7 +8,7 @@ use peer_ring_core::app::{Apps, decode};
 use peer_ring_core::id::CallerId;
 use peer_ring_core::reconfiguration::policy::Order;
 use peer_ring_core::storage::Durability;
-use peer_ring_kv_core::change::{Change, Edit};
+use peer_ring_kv_core::change::{Change, Condition, Edit};
 use peer_ring_kv_core::{Action, Command, Consistency, Kv, Namespace, Namespaces, Reply};
 use peer_ring_sim::Simulation;
 use peer_ring_sim::faults::{Delay, Fault, Partition, Reorder, Scope};
@@ -163,22 +163,42 @@ fn existed_at_a_late_owner(seed: u64) -> Vec<bool> {
     wave(&mut world, &kv, 2..3, delete)
 }
 
+/// Sends `actions` to the two owners that are left of three, while the first one's messages overtake each other. Returns
+/// how many deletes succeed and count their key.
+fn counted_at_two_owners(seed: u64, actions: fn(String) -> Action) -> usize {
+    let (mut world, kv) = started(seed, Cluster::new(3, 3), Consistency::Quorum);
+    assert_eq!(wave(&mut world, &kv, 0..3, put).len(), 100);
+    world.crash(NodeIndex(2));
+    let (chance, most) = (Chance::percent(30), Duration::from_millis(50));
+    Fault::Reorder(Reorder { scope: Scope::From(NodeIndex(0)), chance, most }).begin(1, &mut world);
+    wave(&mut world, &kv, 0..2, actions).into_iter().filter(|it| *it).count()
+}
+
+/// One node deletes each even key, and the other is at once sent `next` for it.
+fn delete_then(key: &str, next: fn(String) -> Action) -> Action {
+    match key.parse::<u8>().unwrap() {
+        even if even % 2 == 0 => delete(even.to_string()),
+        odd => next((odd - 1).to_string()),
+    }
+}
+
 #[test]
 fn a_delete_at_two_owners_succeeds_though_a_read_repair_overtakes_it() {
-    // One node deletes each even key, and the other reads it at once.
-    let delete_and_get = |key: String| match key.parse::<u8>().unwrap() {
-        even if even % 2 == 0 => delete(key),
-        odd => Action::Get { key: (odd - 1).to_string().into() },
-    };
+    let actions = |key: String| delete_then(&key, |key| Action::Get { key: key.into() });
     for seed in 0..10 {
-        let (mut world, kv) = started(seed, Cluster::new(3, 3), Consistency::Quorum);
-        assert_eq!(wave(&mut world, &kv, 0..3, put).len(), 100);
-        world.crash(NodeIndex(2));
-        let (chance, most) = (Chance::percent(30), Duration::from_millis(50));
-        Fault::Reorder(Reorder { scope: Scope::From(NodeIndex(0)), chance, most })
-            .begin(1, &mut world);
-        let existed = wave(&mut world, &kv, 0..2, delete_and_get);
-        assert_eq!(existed.iter().filter(|it| **it).count(), 50, "seed {seed}");
+        assert_eq!(counted_at_two_owners(seed, actions), 50, "seed {seed}");
+    }
+}
+
+#[test]
+fn a_delete_at_two_owners_succeeds_though_the_check_of_a_change_overtakes_it() {
+    // Its condition never holds, so it only writes back what it has read.
+    fn swap(key: String) -> Action {
+        let change = Change::new(Edit::Delete).only_if(Condition::Equals("2".into()));
+        Action::Change { key: key.into(), change: change.into() }
+    }
+    for seed in 0..10 {
+        assert_eq!(counted_at_two_owners(seed, |key| delete_then(&key, swap)), 50, "seed {seed}");
     }
 }
 

@@ -14,15 +14,13 @@ use crate::change::{Check, Checked};
 use crate::entry::Entry;
 use crate::hlc::Stamp;
 use crate::record::Version;
-use crate::replica::{NotDone, Origin, ReplicaStore, changes};
+use crate::replica::{NotDone, Origin, ReplicaStore};
 use crate::watermarks::Watermark;
 
 impl ReplicaStore {
     pub(super) fn check_reads(&mut self, now: Now, check: &Check) -> Result<Checked, NotDone> {
         self.raise_checked_fence(check.fence);
-        changes::check_credible(&check.bases)?;
-        self.note_displaced(&check.bases);
-        self.store_fresher(&check.bases, self.ignored_below(Origin::Here));
+        self.repair(&check.bases, self.ignored_below(Origin::Here))?;
         let is_newer = |(key, read): &&(Bytes, _)| {
             self.table.get(key).is_some_and(|held| held.freshness > *read)
         };
