@@ -230,19 +230,23 @@ impl Reconfigurator {
         self.agreed.iter().filter(is_own).filter(|name| check_name(name).is_ok())
     }
 
+    /// Those of them whose consistency nobody has chosen yet.
+    fn unchosen(&self, ring: &Ring) -> impl Iterator<Item = &String> {
+        self.of_apps(ring).filter(|name| ring.is_unchosen(name))
+    }
+
     /// The namespaces of this member's apps that the cluster was not founded with, and that `ring` still lacks.
     pub(crate) fn added(&self, ring: &Ring) -> impl Iterator<Item = &String> {
         let (is_member, is_first) =
             (ring.member(self.seat).is_some(), ring.awaits(&self.definitions));
-        let new = self.of_apps(ring).filter(|name| ring.is_unchosen(name));
-        new.chain(self.definitions.keys().filter(move |_| is_first)).filter(move |_| is_member)
+        let defined = self.definitions.keys().filter(move |_| is_first);
+        self.unchosen(ring).chain(defined).filter(move |_| is_member)
     }
 
     /// The agreed namespaces of the next ring, if any are [added](Self::added).
     pub(super) fn with_new_apps(&self, ring: &Ring) -> Option<BTreeSet<String>> {
         self.added(ring).next()?;
-        let new = self.of_apps(ring).filter(|name| ring.is_unchosen(name));
-        Some(new.chain(ring.agreed()).cloned().collect())
+        Some(self.unchosen(ring).chain(ring.agreed()).cloned().collect())
     }
 
     /// The ring with those `agreed` namespaces. If it has the first definitions too, no node goes by its own file.
