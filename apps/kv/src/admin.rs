@@ -132,9 +132,10 @@ impl NamespaceAdmin {
         if patch.cache == Some(true) && !self.show(name)?.cache {
             self.check_no_queues(name).await?;
         }
-        self.define(name, |found| match found.definition.ok_or_else(|| unknown(name))? {
-            it if it.is_dropped => Err(AdminError::Dropped(name.to_owned())),
-            it => Ok(Some(it.patched(patch))),
+        self.define(name, |found| match found.definition {
+            None => Err(self.check_own(name).map_or_else(AdminError::from, |()| unknown(name))),
+            Some(it) if it.is_dropped => Err(AdminError::Dropped(name.to_owned())),
+            Some(it) => Ok(Some(it.patched(patch))),
         })
         .await
     }

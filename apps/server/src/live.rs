@@ -17,6 +17,7 @@ use crate::config::sections::{Sections, pointer};
 use crate::config::tree::{self, leaves};
 use crate::config::{NodeConfig, log};
 use crate::logging;
+use crate::server::name_is_taken;
 
 mod routes;
 
@@ -168,6 +169,7 @@ impl LiveConfig {
     fn apply(&self, state: &mut State, wanted: &Loaded) -> anyhow::Result<Vec<Change>> {
         let filter = log::filter(&wanted.config.log.level)
             .map_err(|problem| anyhow!("log.level: {problem}"))?;
+        self.check_namespaces(&wanted.config)?;
         let (merged, changes) = merge(&state.in_force, wanted)?;
         let members = merged.config.members()?;
         self.node.reconfigure(&wanted.config.settings()?.node)?;
@@ -185,6 +187,13 @@ impl LiveConfig {
             }
         }
         Ok(changes)
+    }
+
+    /// Refuses the namespaces that the next start would refuse.
+    fn check_namespaces(&self, wanted: &NodeConfig) -> anyhow::Result<()> {
+        let (whole, declared) = (tree::of(wanted), self.node.declared_namespaces());
+        let taken = declared.iter().find(|(name, _)| whole["namespaces"].get(name).is_some());
+        taken.map_or(Ok(()), |(name, (app, _))| Err(name_is_taken(name, app)))
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

@@ -258,12 +258,10 @@ impl Server {
     pub(crate) fn builder(&self, config: &NodeConfig) -> anyhow::Result<Builder<AnyApp>> {
         let none = Node::builder().any_apps();
         let builder = self.apps.iter().try_fold(none, |builder, app| (app.add)(config, builder))?;
-        if let Some((name, app)) = builder.shared_namespace() {
-            anyhow::bail!(
-                "namespaces.{name}: the app {app} has a namespace of this name; choose another"
-            );
+        match builder.shared_namespace() {
+            Some((name, app)) => Err(name_is_taken(&name, app)),
+            None => Ok(builder),
         }
-        Ok(builder)
     }
 
     /// Reports the mistakes of the program's author.
@@ -323,6 +321,11 @@ fn serve_modules(
         other => anyhow!("fronts: {other}"),
     };
     async move { serving.await.map_err(explain) }.boxed()
+}
+
+/// The refusal of a file that gives the store a namespace `name`, which `app` has.
+pub(crate) fn name_is_taken(name: &str, app: &str) -> anyhow::Error {
+    anyhow!("namespaces.{name}: the app {app} has a namespace of this name; choose another")
 }
 
 /// Describes the error of a front in terms of the configuration's fields.

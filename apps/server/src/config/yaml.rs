@@ -18,6 +18,8 @@ use super::written::FieldDeserializer;
 /// The start of the error message for a list or block where a string is expected.
 pub const IS_TEXT: &str = "must be text";
 
+const IS_EMPTY: &str = "is empty: leave the field out for its default";
+
 const HAS_REST: &str = "has an unknown name after a comma: put text that has a comma in quotes, \
                         and a colon and a space after each name";
 
@@ -54,6 +56,7 @@ impl std::error::Error for YamlError {}
 /// [`YamlError`] gives the problem and its location.
 pub fn parse(defaults: &NodeConfig, text: &str) -> Result<NodeConfig, YamlError> {
     let parse = || {
+        check_anchors(text)?;
         let written = RefCell::new(Vec::new());
         let is_of_node = |name: &str| {
             let section = defaults.sections.names().find(|it| *it == name);
@@ -63,7 +66,6 @@ pub fn parse(defaults: &NodeConfig, text: &str) -> Result<NodeConfig, YamlError>
         let node = parse_blocks(text, &is_of_node).map_err(|it| with_sections(it, defaults))?;
         let mut sections = defaults.sections.clone();
         written.take().into_iter().try_for_each(|name| sections.read(name, text))?;
-        check_anchors(text)?;
         Ok(NodeConfig { sections, parts: defaults.parts.clone(), ..node })
     };
     parse().map_err(|error| match may_be_shown(defaults, text) {
@@ -120,7 +122,9 @@ fn without_secrets(error: YamlError, sections: &Sections) -> YamlError {
     // YAML reads `{key:value}` as a name alone.
     let run_in = |name: &str| name.find([':', '=', ' ']);
     let problem = match unknown_name(&error).and_then(|name| name.get(..run_in(name)?)) {
-        _ if error.problem.starts_with(IS_TEXT) || error.problem == HAS_REST => {
+        _ if error.problem.starts_with(IS_TEXT)
+            || [HAS_REST, IS_EMPTY].contains(&&*error.problem) =>
+        {
             error.problem.clone()
         }
         _ if secret.is_some() => "is wrong; a secret is not shown".to_owned(),
@@ -228,7 +232,8 @@ impl MessageFormatter for YamlErrorFormatter {
         }
         let said = UserMessageFormatter.format_message(error);
         let better = match said.as_ref() {
-            "null is not allowed here" => "is empty: leave the field out for its default",
+            "null is not allowed here" => IS_EMPTY,
+            _ if said.starts_with("unknown variant `~`") => IS_EMPTY,
             "expected string scalar" => {
                 return format!("{IS_TEXT}: put it in quotes, such as '[::1]:7601'").into();
             }

@@ -41,10 +41,15 @@ fn the_store_takes_no_name_of_another_app_and_lends_it_no_settings() {
     let (code, said) = Place::new().refusal(both(), "namespaces: {shop: {consistency: quorum}}");
     assert!(code == 78 && said.contains("namespaces.shop: the app shop has"), "{code}: {said}");
     let place = Place::new();
-    let _node = place.start(both(), "namespaces: {default: {ttl_ms: 60000}}");
+    let node = place.start(both(), "namespaces: {default: {ttl_ms: 60000}}");
+    place.write("namespaces: {shop: {}}");
+    let said = node.reload().unwrap_err().to_string();
+    assert!(said.contains("namespaces.shop: the app shop has"), "{said}");
     let created =
         place.client().put("/v1/namespaces/shop", r#"{"consistency": "quorum"}"#).unwrap();
     assert!(created.status == 400 && created.body.contains("the app shop has"), "{}", created.body);
+    let altered = place.client().patch("/v1/namespaces/shop", r#"{"ttl_ms": 1000}"#).unwrap();
+    assert!(altered.status == 400 && altered.body.contains("the app shop has"), "{}", altered.body);
     assert!(is_agreed(&place));
     let listed = place.client().get("/v1/namespaces").unwrap().json();
     let ttl = |it: &serde_json::Value| (it["name"].to_string(), it["ttl_ms"].as_u64());

@@ -9,7 +9,7 @@ use std::time::Duration;
 use peer_ring_core::app::Apps;
 use peer_ring_core::id::{Epoch, Seat};
 use peer_ring_core::key::Partitions;
-use peer_ring_core::ring::{Definition, Definitions, Member, Reason, Ring};
+use peer_ring_core::ring::{Definition, Definitions, Member, Reason, Ring, Strategy};
 use peer_ring_core::view::{PeerState, View};
 use tokio::time::{MissedTickBehavior, interval};
 
@@ -122,6 +122,10 @@ impl ChangeLogger {
             return lines;
         };
         for (name, ours) in ring.adopted(configured) {
+            let (wanted, most) = (configured[&name].n, ours.n);
+            lines.extend((wanted > most && ring.strategy() != Strategy::Full).then(|| format!(
+                "namespaces.{name}.n is {wanted}, and is lowered to the cluster's {most} replicas; raise those with `peer-ring ring apply --replicas`, and then n with `peer-ring namespace set`"
+            )));
             let is_alike = |theirs: &Definition| {
                 let ours = Definition { logged_since: theirs.logged_since, ..ours.clone() };
                 *theirs == ours && theirs.is_logged() == configured[&name].is_logged()
@@ -222,7 +226,7 @@ fn stays_unagreed(ring: &Ring, name: &str) -> bool {
 mod tests {
     use peer_ring_core::actor::Wall;
     use peer_ring_core::id::{AppId, NodeName};
-    use peer_ring_core::ring::{Blueprint, FEATURE_LEVEL, Lineage, Ring, Strategy};
+    use peer_ring_core::ring::{Blueprint, FEATURE_LEVEL, Lineage, Ring};
     use peer_ring_core::view::{Health, PeerHealth};
 
     use super::*;
@@ -284,6 +288,20 @@ mod tests {
         view.ring = view.ring.map(|it| Arc::new(Ring::clone(&it).with_lineage(lineage).unwrap()));
         let partitions = Partitions::new(8).unwrap();
         assert_eq!(ChangeLogger::default().ignored(&view, partitions, &configured), [""; 0]);
+    }
+
+    #[test]
+    fn more_replicas_than_the_ring_has_are_said_to_be_lowered() {
+        let (app, settings, logged_since) = (AppId(1), Default::default(), Epoch::NONE);
+        let two = Definition { app, n: 2, r: None, w: None, settings, logged_since };
+        let three = Definition { n: 3, w: 3.try_into().ok(), ..two.clone() };
+        let configured = [("two".to_owned(), two), ("three".to_owned(), three)].into();
+        let mut view = view(PeerState::Alive);
+        view.ring = view.ring.map(|it| Arc::new(Ring::clone(&it).founded_as(&configured)));
+        let lines =
+            ChangeLogger::default().ignored(&view, Partitions::new(8).unwrap(), &configured);
+        let start = "namespaces.three.n is 3, and is lowered to the cluster's 2 replicas";
+        assert!(matches!(&lines[..], [it] if it.starts_with(start)), "{lines:?}");
     }
 
     #[test]

@@ -50,7 +50,8 @@ fn text_that_yaml_takes_for_no_value_stays_text() {
     }
     let error = fixture::parse("data: {directory: !users }").unwrap_err().to_string();
     assert!(error.contains("has a YAML tag"), "{error}");
-    for text in ["data: {directory: &users }", "data:\n  directory: &users\n\nring: {}"] {
+    let key = "discovery: {swim: {keys: [&0123456789abcdefghij]}}";
+    for text in ["data: {directory: &users }", "data:\n  directory: &users\n\nring: {}", key] {
         let error = fixture::parse(text).unwrap_err();
         let line = Some(text.lines().take_while(|it| !it.contains('&')).count() as u64 + 1);
         assert!(error.problem.contains("has a YAML anchor") && error.line == line, "{error}");
@@ -162,6 +163,12 @@ fn only_null_switches_off_the_directory_or_the_security_of_a_file() {
     }
     assert!(laid("DATA", "").is_err() && laid("USERS", "").is_err());
     assert_eq!(laid("DATA_WHEN_FULL", "").unwrap(), fixture::parse(text).unwrap());
+}
+
+#[test]
+fn an_empty_variable_for_a_choice_is_said_to_be_empty() {
+    let error = with(&[("PEER_RING_TLS_PEERS", "")]).unwrap_err();
+    assert!(error.problem.starts_with("is empty: leave"), "{error}");
 }
 
 #[test]
