@@ -72,3 +72,49 @@ pub fn node(server: &Server, options: &NodeArgs) -> Result<Exit, CommandFailure>
     logging::start(&config.log).or_exit(Exit::Config)?;
     serving::run(server, fitted.into_launch()?, |_| {})
 }
+
+#[cfg(test)]
+mod tests {
+    use peer_ring::{App, Key, Plan, Records};
+
+    use super::*;
+
+    #[derive(Clone)]
+    struct Shop;
+
+    impl App for Shop {
+        const NAME: &'static str = "shop";
+        type Command = String;
+        type Reply = ();
+
+        fn key(name: &String) -> Key {
+            Key::from(name)
+        }
+
+        fn plan(&self, _: &String) -> Plan {
+            Plan::change(3)
+        }
+
+        fn handle(&mut self, _: &mut Records<'_>, _: String) {}
+    }
+
+    #[test]
+    fn a_check_refuses_a_namespace_that_is_named_like_another_app() {
+        let address = peer_ring_testkit::ports::free_address();
+        let is_valid = |namespaces: &str| {
+            let server = Server::new().store().app(Shop).variables(&[
+                ("PEER_RING_NODE_NAME", "n1"),
+                ("PEER_RING_LISTEN", &format!("{{peers: '{address}', http: null, resp: null}}")),
+                (
+                    "PEER_RING_DISCOVERY",
+                    &format!("static: {{members: [{{name: n1, address: '{address}'}}]}}"),
+                ),
+                ("PEER_RING_NAMESPACES", namespaces),
+            ]);
+            let check =
+                NodeArgs { config: None, check: true, print_config: false, with_secrets: false };
+            node(&server, &check).is_ok()
+        };
+        assert!(is_valid("{carts: {}}") && !is_valid("{shop: {}}"));
+    }
+}

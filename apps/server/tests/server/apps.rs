@@ -2,6 +2,7 @@
 
 use peer_ring_kv::Kv;
 use peer_ring_server::{AppHandle, Server, json_api};
+use peer_ring_testkit::ports::free_address;
 use peer_ring_testkit::{PATIENCE, until};
 
 use crate::shop::{Place, Shop, server};
@@ -55,6 +56,76 @@ fn the_store_takes_no_name_of_another_app_and_lends_it_no_settings() {
     let ttl = |it: &serde_json::Value| (it["name"].to_string(), it["ttl_ms"].as_u64());
     let ttls: Vec<_> = listed["namespaces"].as_array().unwrap().iter().map(ttl).collect();
     assert_eq!(ttls, [("\"default\"".into(), Some(60_000)), ("\"shop\"".into(), None)]);
+}
+
+#[test]
+fn the_store_drops_no_namespace_that_a_later_app_is_named_like() {
+    let place = Place::new();
+    let data = format!("data: {{directory: {:?}}}", place.folder.path().join("data"));
+    let first = place.start(Server::new().store(), &data);
+    let created = place.client().put("/v1/namespaces/shop", "{}").unwrap();
+    assert!(created.status < 300, "{}", created.body);
+    place.runtime.block_on(first.stop());
+    let _node = place.start(Server::new().store().app(Shop { step: 1 }), &data);
+    let dropped = place.client().delete("/v1/namespaces/shop").unwrap();
+    assert!(dropped.status == 400 && dropped.body.contains("the app shop has"), "{}", dropped.body);
+}
+
+#[test]
+fn another_app_is_listed_with_majorities_of_the_replicas_that_it_gets() {
+    #[derive(Clone)]
+    struct Wide;
+    impl peer_ring::App for Wide {
+        const NAME: &'static str = "wide";
+        type Command = String;
+        type Reply = ();
+
+        fn key(name: &String) -> peer_ring::Key {
+            name.into()
+        }
+
+        fn plan(&self, _: &String) -> peer_ring::Plan {
+            peer_ring::Plan::change(5)
+        }
+
+        fn replica_counts(&self) -> Vec<u8> {
+            vec![5]
+        }
+
+        fn handle(&mut self, _: &mut peer_ring::Records<'_>, _: String) {}
+    }
+    let place = Place::new();
+    let _node = place.start(Server::new().store().app(Wide), "namespaces: {default: {n: 1}}");
+    let listed = place.client().get("/v1/namespaces").unwrap().json();
+    let wide = &listed["namespaces"][1];
+    assert_eq!(["n", "r", "w"].map(|it| wide[it].as_u64()), [3, 2, 2].map(Some), "{listed}");
+}
+
+#[test]
+fn the_namespaces_of_an_added_store_are_changing_until_a_majority_has_taken_them() {
+    let (places, peers) = ([(); 3].map(|()| Place::new()), [(); 3].map(|()| free_address()));
+    let members = [0, 1, 2].map(|at| format!("{{name: n{at}, address: '{}'}}", peers[at]));
+    let start = |at: usize, server: Server| {
+        let Place { folder, runtime, .. } = &places[at];
+        let server = server.variables(&[
+            ("PEER_RING_NODE_NAME", &format!("n{at}")),
+            ("PEER_RING_LISTEN_PEERS", &peers[at].to_string()),
+            ("PEER_RING_DISCOVERY_STATIC_MEMBERS", &format!("[{}]", members.join(", "))),
+            ("PEER_RING_DATA_DIRECTORY", folder.path().join("data").to_str().unwrap()),
+        ]);
+        runtime.block_on(server.config(places[at].write("")).start()).unwrap()
+    };
+    let nodes = [0, 1, 2].map(|at| start(at, server()));
+    places.iter().zip(&nodes).for_each(|(it, node)| it.runtime.block_on(node.ready()).unwrap());
+    places.iter().zip(nodes).for_each(|(it, node)| it.runtime.block_on(node.stop()));
+    let is_listed = |is_changing: bool| {
+        let listed = places[0].client().get("/v1/namespaces").unwrap().json();
+        listed["namespaces"][0]["is_changing"] == is_changing
+    };
+    let _first = start(0, server().store());
+    until("the namespace is changing", PATIENCE, || is_listed(true));
+    let _others = [1, 2].map(|at| start(at, server().store()));
+    until("the ring has the namespace", PATIENCE, || is_listed(false));
 }
 
 #[test]

@@ -172,6 +172,12 @@ fn an_empty_variable_for_a_choice_is_said_to_be_empty() {
 }
 
 #[test]
+fn an_alias_excuses_only_its_own_anchor() {
+    let error = fixture::parse("data: {directory: &users }\nx-name: &name shop\ncluster: *name");
+    assert!(error.unwrap_err().problem.contains("has a YAML anchor"));
+}
+
+#[test]
 fn only_null_switches_off_a_secret() {
     #[derive(Default, PartialEq, serde::Serialize, serde::Deserialize)]
     #[serde(default)]

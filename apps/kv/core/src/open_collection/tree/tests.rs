@@ -213,6 +213,36 @@ fn a_large_entry_is_not_written_again_for_its_neighbours() {
 }
 
 #[test]
+fn keys_of_any_length_are_in_the_order_of_their_bytes() {
+    let mut keys = BTreeSet::new();
+    for (length, byte) in (1..=10).flat_map(|length| [0, 1, 0x80, 0xff].map(|it| (length, it))) {
+        keys.extend((0..length).map(|at| [vec![7; at], vec![byte; length - at]].concat()));
+    }
+    let mut disk = Disk::default();
+    disk.run(|tree| keys.iter().for_each(|key| _ = tree.put(key, &[7; 40]).unwrap()));
+    assert!(disk.tree().entries(0..u64::MAX).unwrap().into_iter().map(|it| it.0).eq(keys));
+}
+
+#[test]
+fn a_tree_that_is_emptied_by_keys_leaves_no_page_behind() {
+    let mut disk = Disk::default();
+    disk.run(|tree| (0..9).for_each(|key| _ = tree.put(&[key], &[7; 700]).unwrap()));
+    for key in 0..9 {
+        disk.run(|tree| assert!(tree.remove(&[key]).unwrap().is_some()));
+        disk.check_all();
+    }
+    assert_eq!((disk.root, disk.pages.len()), (vec![0], 0));
+}
+
+#[test]
+fn removing_a_key_that_is_not_there_writes_no_page() {
+    let mut disk = Disk::default();
+    disk.run(|tree| (0..9).for_each(|key| _ = tree.put(&[key], &[7; 700]).unwrap()));
+    let (_, bytes) = disk.run(|tree| assert_eq!(tree.remove(&[4, 0]), Ok(None)));
+    assert_eq!(bytes, disk.root.len());
+}
+
+#[test]
 fn a_missing_page_is_an_error() {
     let mut disk = Disk::default();
     disk.run(|tree| (0..9).for_each(|rank| tree.insert_at(rank, &[7; 1_500]).unwrap()));

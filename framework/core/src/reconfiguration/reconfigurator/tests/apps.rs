@@ -157,3 +157,51 @@ fn an_upgrade_changes_the_consistency_of_no_namespace_of_a_configuration() {
     assert!(nodes.ring("b").is_finalized());
     assert_eq!(agreed(&nodes), ["old"]);
 }
+
+#[test]
+fn an_added_store_gets_no_read_quorum_above_the_replicas_of_the_ring() {
+    let mut nodes = founded(FEATURE_LEVEL);
+    configure(&mut nodes, "carts");
+    let [one, four] = [1, 4].map(std::num::NonZeroU8::new);
+    nodes.definitions.values_mut().for_each(|it| (it.n, it.r, it.w) = (4, four, one));
+    restart(&mut nodes, &["a"]);
+    let carts = nodes.ring("b").definitions().unwrap()["carts"].clone();
+    assert_eq!((carts.n, carts.r.map(u8::from), carts.w), (3, Some(3), one));
+}
+
+#[test]
+fn an_upgraded_cluster_does_not_take_its_store_for_new_when_a_file_gains_a_namespace() {
+    for first in ["default", "carts"] {
+        let mut nodes = founded(FEATURE_LEVEL - 1);
+        configure(&mut nodes, first);
+        nodes.wire = FEATURE_LEVEL;
+        restart(&mut nodes, &NAMES);
+        nodes.tell(seat("a"), ControlIn::Finalize { caller: CallerId(0) });
+        nodes.pass(Duration::from_secs(20));
+        configure(&mut nodes, "orders");
+        restart(&mut nodes, &["a"]);
+        assert!(nodes.ring("b").is_finalized(), "{first}");
+        assert_eq!(nodes.ring("b").definitions(), None, "{first}");
+    }
+}
+
+#[test]
+fn an_added_app_that_defines_no_namespace_leaves_the_definitions_to_a_later_store() {
+    let mut nodes = founded(FEATURE_LEVEL);
+    nodes.agreed.insert("new".to_owned());
+    restart(&mut nodes, &["a"]);
+    configure(&mut nodes, "carts");
+    restart(&mut nodes, &["b"]);
+    assert!(nodes.ring("b").definitions().unwrap().contains_key("carts"));
+}
+
+#[test]
+fn a_node_that_is_no_member_does_not_wait_for_its_apps_to_be_added() {
+    let mut nodes = founded(FEATURE_LEVEL);
+    let ring = nodes.ring("b").clone();
+    nodes.agreed.insert("new".to_owned());
+    nodes.stop("a");
+    ["a", "d"].iter().for_each(|name| nodes.begin(name));
+    let added = |name| nodes.nodes[&seat(name)].control.reconfigurator().added(&ring).count();
+    assert_eq!(["a", "d"].map(added), [1, 0]);
+}
