@@ -49,6 +49,11 @@ impl Orders {
         });
     }
 
+    /// Notes that some of the lost are back, and empty. An owner that recovers may then not depend on the others.
+    pub(crate) fn note_some_are_back(&mut self) {
+        self.is_starved = false;
+    }
+
     /// Records the response of `node`.
     pub fn answer(&mut self, node: NodeIndex, result: &Result<Epoch, OrderRefused>) {
         self.is_to_be_tried_again = match result {

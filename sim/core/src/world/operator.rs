@@ -67,11 +67,14 @@ impl World {
         let known =
             self.nodes[node.at()].life.as_ref().map(|it| it.control.reconfigurator().known());
         let status = |seat| known.and_then(|known| known.present(seat));
-        let are_gone = lost.iter().all(|name| status(name.seat()).is_none());
-        let waits = |seat: &_| are_gone && status(*seat).is_some_and(|it| it.pending > 0);
+        let gone = lost.iter().filter(|name| status(name.seat()).is_none()).count();
+        let waits = |seat: &_| gone > 0 && status(*seat).is_some_and(|it| it.pending > 0);
         let members = ring.iter().flat_map(|ring| ring.members());
         let incomplete: Vec<_> = members.map(|member| member.seat()).filter(waits).collect();
         self.orders.expect(ring.as_deref(), &lost, &incomplete);
+        if gone < lost.len() {
+            self.orders.note_some_are_back();
+        }
         self.tell_control(
             node,
             ControlIn::Order { caller: OPERATOR, order: Order::Recover { lost } },
