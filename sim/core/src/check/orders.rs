@@ -29,7 +29,7 @@ pub struct Orders {
 
 impl Orders {
     /// Records that a node which knows `ring` is about to be ordered to continue without `lost`. It
-    /// has been told that the members `incomplete` lack records while the lost are away.
+    /// has been told that the members `incomplete` lack records while some of the lost are away.
     pub fn expect(&mut self, ring: Option<&Ring>, lost: &[NodeName], incomplete: &[Seat]) {
         self.is_to_be_tried_again = false;
         self.lacks_copies = ring.is_some_and(|ring| {
@@ -49,7 +49,8 @@ impl Orders {
         });
     }
 
-    /// Notes that some of the lost are back, and empty. An owner that recovers may then not depend on the others.
+    /// Notes that some of the lost are back, and empty. The order may then be refused, since an owner that recovers
+    /// need not be waiting for those that are still away.
     pub(crate) fn note_some_are_back(&mut self) {
         self.is_starved = false;
     }
