@@ -60,6 +60,18 @@ impl Coordinator {
         op.enter(Stage::ExecuteAndReplicate);
     }
 
+    /// Whether the command `id` would go to another owner if the local replica refused to lead it. One that a peer has
+    /// forwarded does not count: if all disks are slow, it has to wait for one.
+    pub(crate) fn has_other_leader(&self, id: RequestId) -> bool {
+        self.ops.get(&id).is_some_and(|op| {
+            op.plan.kind == Kind::Led
+                && matches!(op.client, Client::Caller(_))
+                && self
+                    .next_owner(op, Replicas::default())
+                    .is_some_and(|it| self.is_alive(op.seat(it)))
+        })
+    }
+
     /// Whether enough replicas are not known to be down.
     pub(super) fn may_reach_quorum(&self, op: &Op) -> bool {
         let is_down = |seat| seat != self.seat && self.view.health.state(seat) == PeerState::Down;

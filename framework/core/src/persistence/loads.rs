@@ -5,8 +5,8 @@
 //! the local coordinator or handoff has abandoned its request meanwhile, the request is dropped.
 //!
 //! A load waits behind the writes before it. If the disk leaves the oldest one unanswered for a while, it has **stalled**,
-//! and this node proposes no changes until it answers. The other owners do that meanwhile. The [`pages`] of transfers
-//! take long on any disk, and do not count for that.
+//! and until it answers, this node proposes no changes and leads no writes that need a load. The other owners do that
+//! meanwhile. The [`pages`] of transfers take long on any disk, and do not count for that.
 
 mod pages;
 
@@ -178,13 +178,16 @@ impl Persistence {
         self.loads.stalls_at
     }
 
-    /// The proposers' tasks that wait, if the disk has just stalled.
-    pub fn stalled_tasks(&mut self, now: Now) -> Vec<RequestId> {
-        if self.loads.stalls_at.take_if(|at| *at <= now.tick).is_none() {
-            return Vec::new();
-        }
-        self.loads.is_stalled = true;
-        self.loads.waiting.values().filter_map(|it| task_id(&it.request.input)).collect()
+    /// The requests that wait, if the disk has just stalled.
+    pub fn stalled_requests(&mut self, now: Now) -> impl Iterator<Item = &replica::In> {
+        let stalls = self.loads.stalls_at.take_if(|at| *at <= now.tick).is_some();
+        self.loads.is_stalled |= stalls;
+        self.loads.waiting.values().take_while(move |_| stalls).map(|it| &it.request.input)
+    }
+
+    /// Whether the disk has stalled.
+    pub fn is_stalled(&self) -> bool {
+        self.loads.is_stalled
     }
 
     /// Whether `input` is a proposer's task, and the disk has stalled.

@@ -22,7 +22,9 @@ impl Shard {
         miss: CacheMiss,
         out: &mut Outbox<ShardOut>,
     ) {
-        if !self.persistence.may_suspend(&input) {
+        let goes_elsewhere = self.persistence.is_stalled()
+            && matches!(input, replica::In::ExecuteAndReplicate { id, .. } if self.coordinator.has_other_leader(id));
+        if goes_elsewhere || !self.persistence.may_suspend(&input) {
             return self.refuse(partition, &input, Refusal::Overloaded, out);
         }
         let request =
@@ -86,11 +88,22 @@ impl Shard {
         self.repartitioning.defer(self.steps.drain(..).filter_map(for_coordinator).collect());
     }
 
-    /// Refuses the proposers' tasks that wait, if the disk has stalled.
+    /// If the disk has stalled, refuses the waiting requests that another owner can take. They stay unexecuted, since
+    /// nothing awaits them when their values arrive.
     pub(super) fn wake_loads(&mut self, now: Now) {
-        for id in self.persistence.stalled_tasks(now) {
-            let result = Err(Refusal::NotReady);
-            self.steps.push_back(Step::Coordinator(coordinator::In::TaskDone { id, result }));
+        for input in self.persistence.stalled_requests(now) {
+            let refusal = match *input {
+                replica::In::Task { id, .. } => {
+                    coordinator::In::TaskDone { id, result: Err(Refusal::NotReady) }
+                }
+                replica::In::ExecuteAndReplicate { id, .. }
+                    if self.coordinator.has_other_leader(id) =>
+                {
+                    coordinator::In::ExecutedAndReplicated { id, outcome: Err(Refusal::Overloaded) }
+                }
+                _ => continue,
+            };
+            self.steps.push_back(Step::Coordinator(refusal));
         }
     }
 

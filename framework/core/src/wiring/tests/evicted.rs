@@ -1,19 +1,22 @@
-//! A shard with a cache, on a node that is a cluster by itself.
+//! A shard with a cache, on a node that is a cluster by itself or has a peer that never answers.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 
 use bytes::Bytes;
 
 use super::*;
 use crate::actor::{Actor, Now, Outbox};
 use crate::app::{App, decode};
+use crate::coordinator::Ask;
 use crate::id::{CallerId, PartitionId, Seat};
 use crate::peer::Entry;
 use crate::record::Record;
+use crate::ring::{Member, Ring};
 use crate::sample::Notes;
 use crate::storage::{Change, Durability, Load, Loaded};
 use crate::table::page_size::PAGE_RECORDS_MAX;
-use crate::view::View;
+use crate::view::{Health, PeerHealth, PeerState, View};
 
 type Reply = Result<Option<u64>, Failure>;
 
@@ -29,6 +32,8 @@ struct World {
     replies: Vec<Reply>,
     /// The responses to peers, by the numbers of their requests.
     responses: BTreeMap<u64, Response>,
+    /// The requests to peers.
+    requests: Vec<Request>,
 }
 
 impl World {
@@ -37,7 +42,10 @@ impl World {
     }
 
     fn with_partitions(count: u32, bytes_max: u64) -> Self {
-        let ring = sample::ring_of(count, &["a"]);
+        Self::with_ring(sample::ring_of(count, &["a"]), bytes_max)
+    }
+
+    fn with_ring(ring: Arc<Ring>, bytes_max: u64) -> Self {
         let shard = Shard::new(ShardSettings {
             partitions: ring.partitions(),
             node: NodeId::default(),
@@ -45,11 +53,24 @@ impl World {
             cache_bytes_max: Some(bytes_max),
             ..shard_settings()
         });
-        let (now, disk, is_disk_full, loads, loaded, callers, replies, responses) =
+        let (now, disk, is_disk_full, loads, loaded, callers, replies, responses, requests) =
             Default::default();
-        let mut world =
-            Self { shard, now, disk, is_disk_full, loads, loaded, callers, replies, responses };
-        world.tell(ShardIn::View(View { ring: Some(ring), ..View::default() }));
+        let mut world = Self {
+            shard,
+            now,
+            disk,
+            is_disk_full,
+            loads,
+            loaded,
+            callers,
+            replies,
+            responses,
+            requests,
+        };
+        let alive =
+            |it: &Member| PeerHealth { seat: it.seat(), state: PeerState::Alive, id: Some(it.id) };
+        let health = Arc::new(Health::new(ring.members().iter().map(alive).collect()));
+        world.tell(ShardIn::View(View { ring: Some(ring), health }));
         world
     }
 
@@ -101,6 +122,12 @@ impl World {
                 } => {
                     let number = (0..).find(|it| page_id(*it) == id.in_background()).unwrap();
                     assert_eq!(self.responses.insert(number, response), None);
+                }
+                ShardOut::Send {
+                    message: Message { body: Body::Request { request, .. }, .. },
+                    ..
+                } => {
+                    self.requests.push(request);
                 }
                 ShardOut::Report(_) => {}
                 ShardOut::Send { .. }
@@ -271,6 +298,73 @@ fn a_node_whose_disk_has_stalled_proposes_nothing_until_it_answers() {
     world.load_all();
     add(&mut world, 12, "m");
     assert_eq!(world.replies.last(), Some(&Ok(Some(1))));
+}
+
+fn led_add() -> Ask {
+    sample::ask(Plan::led(2, 1), &Note::Add("k".into(), 1))
+}
+
+impl World {
+    /// Like [`World::cold`], with a second owner.
+    fn cold_with_peer() -> Self {
+        let mut world = Self::with_ring(sample::ring_of(1, &["a", "b"]), 0);
+        world.tell(ShardIn::Ask { caller: CallerId(1), ask: led_add() });
+        assert_eq!(world.replies.pop(), Some(Ok(Some(1))));
+        world
+    }
+
+    fn forwarded(&self) -> usize {
+        self.requests.iter().filter(|it| matches!(it, Request::Forward { .. })).count()
+    }
+}
+
+#[test]
+fn led_writes_go_to_another_owner_while_the_disk_has_stalled_and_never_run_here() {
+    let mut world = World::cold_with_peer();
+    let before = world.disk.clone();
+    world.tell(ShardIn::Ask { caller: CallerId(10), ask: led_add() });
+    assert_eq!(world.forwarded(), 0);
+    world.pass(coordinator::Settings::default().hedge_after_max);
+    assert_eq!(world.forwarded(), 1);
+    world.tell(ShardIn::Ask { caller: CallerId(11), ask: led_add() });
+    assert_eq!(world.forwarded(), 2);
+    world.load_all();
+    assert_eq!((&world.disk, &world.replies[..]), (&before, &[][..]));
+    world.tell(ShardIn::Ask { caller: CallerId(12), ask: led_add() });
+    world.load_all();
+    assert_eq!((world.forwarded(), &world.replies[..]), (2, &[Ok(Some(2))][..]));
+}
+
+#[test]
+fn a_led_write_that_was_forwarded_waits_for_a_stalled_disk() {
+    let mut world = World::cold_with_peer();
+    let Ask { app, key, plan, command, .. } = led_add();
+    let (until, stamp, namespace, change) = Default::default();
+    let forward = Request::Forward {
+        app,
+        key,
+        plan,
+        command,
+        timeout_ms: 5_000,
+        until,
+        stamp,
+        namespace,
+        change,
+    };
+    world.tell(ShardIn::Peer { from: seat("b"), message: request(page_id(1), forward) });
+    world.pass(coordinator::Settings::default().hedge_after_max);
+    world.load_all();
+    assert_eq!(world.responses[&1], Response::Forwarded(Ok(encode(&Some(2_u64)))));
+}
+
+#[test]
+fn a_led_write_waits_for_the_stalled_disk_of_its_only_owner() {
+    let mut world = World::cold();
+    world.tell(ShardIn::Ask { caller: CallerId(10), ask: led_add() });
+    world.pass(coordinator::Settings::default().hedge_after_max);
+    world.tell(ShardIn::Ask { caller: CallerId(11), ask: led_add() });
+    world.load_all();
+    assert_eq!(world.replies, [Ok(Some(6)), Ok(Some(7))]);
 }
 
 #[test]
