@@ -238,14 +238,20 @@ local of_globals = {
   __newindex = function() error('Attempt to modify a readonly table', 2) end,
 }
 
-local compiled = setmetatable({}, { __mode = 'v' })
+-- Compiled scripts, by their text. All are dropped when a new one would take them past this many bytes.
+local KEPT_BYTES_MAX, BYTES_A_SCRIPT = 256 * 1024, 256
+local compiled, kept_bytes = {}, 0
 
 local function compile(source)
   if compiled[source] then return compiled[source] end
   -- Bytecode could escape the sandbox.
   if source:byte() == 27 then return nil, 'user_script:1: a script must be text' end
   local script, why = loadstring(source:sub(1, 2) == '#!' and '--' .. source or source, '@user_script')
-  compiled[source] = script
+  if script then
+    local bytes = #source + BYTES_A_SCRIPT
+    if kept_bytes + bytes > KEPT_BYTES_MAX then compiled, kept_bytes = {}, 0 end
+    compiled[source], kept_bytes = script, kept_bytes + bytes
+  end
   return script, why
 end
 
