@@ -58,7 +58,7 @@ impl Orders {
     /// Records the response of `node`.
     pub fn answer(&mut self, node: NodeIndex, result: &Result<Epoch, OrderRefused>) {
         self.is_to_be_tried_again = match result {
-            Err(OrderRefused::NotLost { .. }) => true,
+            Err(OrderRefused::NotLost { .. } | OrderRefused::Unreachable { .. }) => true,
             // No cluster is founded without a node until that node is seen to be missing.
             Err(_) => self.left.is_none(),
             Ok(_) => false,

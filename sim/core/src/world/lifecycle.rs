@@ -51,6 +51,7 @@ impl World {
             return;
         }
         self.look_at_farewell(node);
+        self.nodes[node.at()].left_in = Some(start);
         self.tell_recorder(|recorder, now| recorder.leave(now, node));
         self.go_down(node, true);
     }

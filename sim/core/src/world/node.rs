@@ -46,6 +46,8 @@ pub struct Node {
     /// The identity under which the node was last told to leave. Peers may act on that while the
     /// ring lists this identity.
     pub told_to_leave_as: Option<NodeId>,
+    /// The start that has ended because the node had left, if any has.
+    pub(super) left_in: Option<u32>,
     /// When it last lost its memory.
     pub crashed_at: Option<Moment>,
     /// The latest ring that it has known, in any of its starts.
@@ -143,6 +145,7 @@ impl Node {
             starts: 0,
             was_told_to_leave: false,
             told_to_leave_as: None,
+            left_in: None,
             handed_on_untimed: None,
             superseded_at: None,
             former_until: None,

@@ -25,13 +25,14 @@ pub struct GoOnWithout {
     at: NodeIndex,
     lost: Vec<NodeIndex>,
     tries_left: u32,
+    was_refused: bool,
 }
 
 impl World {
     /// Makes an operator order `at`, or the next available node, to continue without the
     /// permanently `lost` nodes. The operator retries until those nodes are seen to be gone.
     pub fn go_on_without(&mut self, at: NodeIndex, lost: Vec<NodeIndex>) {
-        self.order_later(GoOnWithout { at, lost, tries_left: TRIES_MAX });
+        self.order_later(GoOnWithout { at, lost, tries_left: TRIES_MAX, was_refused: false });
     }
 
     fn order_later(&mut self, order: GoOnWithout) {
@@ -61,9 +62,16 @@ impl World {
         };
         let facts = [33, node.0.into(), order.tries_left.into()];
         self.count(facts, &[], format_args!("{node} is to go on without {:?}", order.lost));
-        let lost: Vec<NodeName> =
+        let mut lost: Vec<NodeName> =
             order.lost.iter().map(|node| self.nodes[node.at()].name.clone()).collect();
         let ring = self.view(node).and_then(|view| view.ring.clone());
+        // Once refused, the operator also names the nodes that have left and that this ring still lists.
+        if let Some(ring) = ring.as_ref().filter(|_| order.was_refused) {
+            let others = self.nodes().filter(|it| !order.lost.contains(it));
+            let left =
+                others.map(|it| &self.nodes[it.at()]).filter(|it| it.left_in == Some(it.starts));
+            lost.extend(left.filter(|it| ring.member(it.seat).is_some()).map(|it| it.name.clone()));
+        }
         let known =
             self.nodes[node.at()].life.as_ref().map(|it| it.control.reconfigurator().known());
         let status = |seat| known.and_then(|known| known.present(seat));
@@ -80,7 +88,7 @@ impl World {
             ControlIn::Order { caller: OPERATOR, order: Order::Recover { lost } },
         );
         if self.orders.is_to_be_tried_again() {
-            return self.order_later(order);
+            return self.order_later(GoOnWithout { was_refused: true, ..order });
         }
         let text = format!("is to go on without {}", nodes(&order.lost));
         self.tell_recorder(|recorder, now| recorder.mark(now, node, text));

@@ -140,7 +140,8 @@ pub enum OrderRefused {
         /// The version that the order needs.
         wire: u32,
     },
-    /// The order needs these members: to tell their wire versions, or because they have [lapsed](crate::ring::Ring::is_lapsed).
+    /// The order needs these members: to tell their wire versions, because they have [lapsed](crate::ring::Ring::is_lapsed),
+    /// or because they are joining or leaving, and a recovery would count on them.
     #[error("nothing was done: {} must be reachable for this order", list(.members, 0))]
     Unreachable {
         /// Their names.

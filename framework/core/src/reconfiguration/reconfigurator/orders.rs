@@ -8,7 +8,7 @@ use crate::change;
 use crate::id::{CallerId, Epoch, NodeName, PartitionId, Seat, check_name};
 use crate::reconfiguration::policy::{self, Change, Order, OrderRefused};
 use crate::reconfiguration::reconfigurator::{Out, Reconfigurator};
-use crate::ring::{FEATURE_LEVEL, Goal, Ring, RingError};
+use crate::ring::{FEATURE_LEVEL, Goal, Ring, RingError, Tenure};
 
 /// An operator waiting for a proposal to be decided.
 #[derive(Debug)]
@@ -309,9 +309,11 @@ impl Reconfigurator {
             {
                 return Err(OrderRefused::NotNeeded);
             }
+            check_movers(&ring, &seats, &away)?;
             let next = ring.without(now.wall, &gone, &away)?;
             return Ok(Recovery::Proposed(self.conclude(next, &stranded, &given_up)));
         }
+        check_movers(&ring, &seats, &away)?;
         let doubted = policy::may_have_lapsed(&ring, &seats, &away);
         let ring = match left {
             // No voter remains, so the members that have returned become the voters.
@@ -346,4 +348,14 @@ impl Reconfigurator {
         self.giving_up = (!ring.is_finalized()).then(|| (Arc::clone(&ring), given_up.len()));
         ring
     }
+}
+
+/// Checks that each joining or leaving member is there, or among the `lost`. A recovery makes it a voter, and an owner
+/// if it ends the move, so the cluster would wait for a node that the operator had no reason to name. Nor can it be
+/// dropped unasked: it may have the last copy of a write.
+fn check_movers(ring: &Ring, lost: &[Seat], away: &[Seat]) -> Result<(), OrderRefused> {
+    let movers = ring.members().iter().filter(|it| it.tenure != Tenure::Member);
+    let missing = movers.filter(|it| away.contains(&it.seat()) && !lost.contains(&it.seat()));
+    let members: Vec<_> = missing.map(|it| it.name.clone()).collect();
+    if members.is_empty() { Ok(()) } else { Err(OrderRefused::Unreachable { members }) }
 }

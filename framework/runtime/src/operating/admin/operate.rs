@@ -92,6 +92,14 @@ async fn recover<A: App + Sync>(State(handle): State<Handle<A>>, body: Bytes) ->
                 let text = format!("nothing was done: {stuck}");
                 return refuse(StatusCode::CONFLICT, "outdated", &text);
             }
+            if let Err(OrderError::Refused(OrderRefused::Unreachable { members })) = &result {
+                let text = format!(
+                    "nothing was done: a recovery makes members of the nodes that are joining or leaving, \
+                     and these are down: {}. Start them, or name them as lost too",
+                    texts(members).join(", ")
+                );
+                return refuse(StatusCode::CONFLICT, "unreachable", &text);
+            }
             decided(result)
         }
         Err(problem) => bad_request(&problem),

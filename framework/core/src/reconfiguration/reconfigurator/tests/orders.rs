@@ -112,6 +112,35 @@ fn an_operator_goes_on_without_voters_that_are_gone_for_good() {
 }
 
 #[test]
+fn a_recovery_counts_on_no_joining_or_leaving_node_that_is_down() {
+    for (founders, is_joining) in [(&["a", "b", "c"][..], true), (&["a", "b", "c", "d"], false)] {
+        let mut nodes = Nodes::founded(founders);
+        nodes.unready.extend(["a", "b", "c", "d"].map(seat));
+        if is_joining {
+            nodes.start("d");
+        } else {
+            nodes.order("d", Order::Leave);
+        }
+        nodes.pass(LONG);
+        assert!(nodes.ring("a").is_moving());
+        for name in ["b", "c", "d"] {
+            nodes.stop(name);
+        }
+        let mut recover = |lost: &[&str]| {
+            let caller =
+                nodes.order("a", Order::Recover { lost: lost.iter().map(|it| name(it)).collect() });
+            nodes.answers[&caller].clone()
+        };
+        assert_eq!(
+            recover(&["b", "c"]),
+            Err(OrderRefused::Unreachable { members: vec![name("d")] })
+        );
+        assert!(recover(&["b", "c", "d"]).is_ok());
+        assert_eq!(nodes.ring("a").voters(), [seat("a")]);
+    }
+}
+
+#[test]
 fn a_cluster_whose_voters_have_all_lost_their_votes_can_be_recovered() {
     let mut nodes = Nodes::new(3);
     for name in ["a", "b", "c"] {
