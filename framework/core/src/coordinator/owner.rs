@@ -60,12 +60,12 @@ impl Coordinator {
         op.enter(Stage::ExecuteAndReplicate);
     }
 
-    /// Whether the command `id` would go to another owner if the local replica refused to lead it. One that a peer has
-    /// forwarded does not count: if all disks are slow, it has to wait for one.
+    /// Whether another owner may lead the command `id` if the local replica refuses. One that is tried again stays here: if
+    /// all disks are slow, it has to wait for one.
     pub(crate) fn has_other_leader(&self, id: RequestId) -> bool {
         self.ops.get(&id).is_some_and(|op| {
             op.plan.kind == Kind::Led
-                && matches!(op.client, Client::Caller(_))
+                && !op.was_parked
                 && self
                     .next_owner(op, Replicas::default())
                     .is_some_and(|it| self.is_alive(op.seat(it)))

@@ -24,7 +24,10 @@ impl Shard {
     ) {
         let goes_elsewhere = self.persistence.is_stalled()
             && matches!(input, replica::In::ExecuteAndReplicate { id, .. } if self.coordinator.has_other_leader(id));
-        if goes_elsewhere || !self.persistence.may_suspend(&input) {
+        if goes_elsewhere {
+            return self.refuse(partition, &input, Refusal::NotReady, out);
+        }
+        if !self.persistence.may_suspend(&input) {
             return self.refuse(partition, &input, Refusal::Overloaded, out);
         }
         let request =
@@ -99,7 +102,7 @@ impl Shard {
                 replica::In::ExecuteAndReplicate { id, .. }
                     if self.coordinator.has_other_leader(id) =>
                 {
-                    coordinator::In::ExecutedAndReplicated { id, outcome: Err(Refusal::Overloaded) }
+                    coordinator::In::ExecutedAndReplicated { id, outcome: Err(Refusal::NotReady) }
                 }
                 _ => continue,
             };

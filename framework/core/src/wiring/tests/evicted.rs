@@ -33,7 +33,7 @@ struct World {
     /// The responses to peers, by the numbers of their requests.
     responses: BTreeMap<u64, Response>,
     /// The requests to peers.
-    requests: Vec<Request>,
+    requests: Vec<(RequestId, Request)>,
 }
 
 impl World {
@@ -124,10 +124,10 @@ impl World {
                     assert_eq!(self.responses.insert(number, response), None);
                 }
                 ShardOut::Send {
-                    message: Message { body: Body::Request { request, .. }, .. },
+                    message: Message { body: Body::Request { id, request }, .. },
                     ..
                 } => {
-                    self.requests.push(request);
+                    self.requests.push((id, request));
                 }
                 ShardOut::Report(_) => {}
                 ShardOut::Send { .. }
@@ -314,7 +314,7 @@ impl World {
     }
 
     fn forwarded(&self) -> usize {
-        self.requests.iter().filter(|it| matches!(it, Request::Forward { .. })).count()
+        self.requests.iter().filter(|it| matches!(it.1, Request::Forward { .. })).count()
     }
 }
 
@@ -336,8 +336,9 @@ fn led_writes_go_to_another_owner_while_the_disk_has_stalled_and_never_run_here(
 }
 
 #[test]
-fn a_led_write_that_was_forwarded_waits_for_a_stalled_disk() {
+fn a_led_write_that_was_forwarded_to_a_stalled_disk_is_handed_back() {
     let mut world = World::cold_with_peer();
+    let before = world.disk.clone();
     let Ask { app, key, plan, command, .. } = led_add();
     let (until, stamp, namespace, change) = Default::default();
     let forward = Request::Forward {
@@ -354,7 +355,23 @@ fn a_led_write_that_was_forwarded_waits_for_a_stalled_disk() {
     world.tell(ShardIn::Peer { from: seat("b"), message: request(page_id(1), forward) });
     world.pass(coordinator::Settings::default().hedge_after_max);
     world.load_all();
-    assert_eq!(world.responses[&1], Response::Forwarded(Ok(encode(&Some(2_u64)))));
+    assert_eq!(
+        (&world.responses[&1], &world.disk),
+        (&Response::Refused(Refusal::NotReady), &before)
+    );
+}
+
+#[test]
+fn a_led_write_that_no_other_owner_takes_waits_for_the_stalled_disk() {
+    let mut world = World::cold_with_peer();
+    let stall = coordinator::Settings::default().hedge_after_max;
+    world.tell(ShardIn::Ask { caller: CallerId(10), ask: led_add() });
+    world.pass(stall);
+    let (id, _) = *world.requests.last().unwrap();
+    world.tell(ShardIn::Undelivered { to: seat("b"), id, may_have_arrived: false });
+    (0..2).for_each(|_| world.pass(stall));
+    world.load_all();
+    assert_eq!((world.forwarded(), &world.replies[..]), (1, &[Ok(Some(2))][..]));
 }
 
 #[test]
@@ -529,4 +546,42 @@ fn a_page_that_has_grown_does_not_queue_again() {
     world.ask(&set("l", 1));
     world.load_one();
     assert_eq!(world.loads.len(), 5);
+}
+
+#[test]
+fn a_led_write_waits_for_a_stalled_disk_if_the_other_owner_is_suspect() {
+    let mut world = World::cold_with_peer();
+    let ring = sample::ring_of(1, &["a", "b"]);
+    let suspect =
+        |it: &Member| PeerHealth { seat: it.seat(), state: PeerState::Suspect, id: Some(it.id) };
+    let health = Arc::new(Health::new(ring.members().iter().map(suspect).collect()));
+    world.tell(ShardIn::View(View { ring: Some(ring), health }));
+    world.tell(ShardIn::Ask { caller: CallerId(10), ask: led_add() });
+    world.pass(coordinator::Settings::default().hedge_after_max);
+    world.load_all();
+    assert_eq!((world.forwarded(), &world.replies[..]), (0, &[Ok(Some(2))][..]));
+}
+
+#[test]
+fn a_stall_begins_on_time_reaches_past_a_read_and_lasts() {
+    let mut world = World::cold_with_peer();
+    let half = coordinator::Settings::default().hedge_after_max / 2;
+    world.ask(&get("k"));
+    world.tell(ShardIn::Ask { caller: CallerId(10), ask: led_add() });
+    world.pass(half);
+    assert_eq!(world.forwarded(), 0);
+    world.pass(half);
+    assert_eq!(world.forwarded(), 1);
+    world.pass(half);
+    world.tell(ShardIn::Ask { caller: CallerId(11), ask: led_add() });
+    assert_eq!(world.forwarded(), 2);
+}
+
+#[test]
+fn a_command_of_the_primary_waits_for_its_stalled_disk() {
+    let mut world = World::cold();
+    world.ask(&Note::Add("k".into(), 1));
+    world.pass(coordinator::Settings::default().hedge_after_max);
+    world.load_all();
+    assert_eq!(world.replies, [Ok(Some(6))]);
 }
