@@ -6,7 +6,7 @@
 
 use peer_ring_core::id::{Epoch, NodeName, Seat};
 use peer_ring_core::reconfiguration::policy::OrderRefused;
-use peer_ring_core::ring::Ring;
+use peer_ring_core::ring::{Ring, Tenure};
 
 use crate::check::Violation;
 use crate::topology::NodeIndex;
@@ -23,6 +23,9 @@ pub struct Orders {
     lacks_copies: bool,
     /// Whether an owner that lacks records waits for a lost one. In a move it may wait for others.
     is_starved: bool,
+    /// The joining and leaving members that the last one did not name. Only they may be asked for.
+    movers: Vec<NodeName>,
+    asks_for_movers: bool,
     is_to_be_tried_again: bool,
     wrong: Option<String>,
 }
@@ -31,28 +34,39 @@ impl Orders {
     /// Records that a node which knows `ring` is about to be ordered to continue without `lost`. It
     /// has been told that the members `incomplete` lack records while some of the lost are away.
     pub fn expect(&mut self, ring: Option<&Ring>, lost: &[NodeName], incomplete: &[Seat]) {
-        self.is_to_be_tried_again = false;
+        self.expect_with_back(ring, lost, &[], incomplete);
+    }
+
+    /// As [`Self::expect`], where the nodes `back` are among the lost and have returned empty. The order may then be
+    /// refused, since an owner that recovers need not be waiting for those that are still away.
+    pub(crate) fn expect_with_back(
+        &mut self,
+        ring: Option<&Ring>,
+        lost: &[NodeName],
+        back: &[Seat],
+        incomplete: &[Seat],
+    ) {
+        (self.is_to_be_tried_again, self.asks_for_movers) = (false, false);
+        let is_lost = |seat: &Seat| lost.iter().any(|name| name.seat() == *seat);
         self.lacks_copies = ring.is_some_and(|ring| {
             ring.partitions().iter().any(|partition| {
                 let owners = ring.owners(partition, ring.replicas());
-                let is_lost = |seat: &Seat| lost.iter().any(|name| name.seat() == *seat);
-                let lacks = |seat: &&Seat| is_lost(seat) || incomplete.contains(seat);
-                owners.iter().any(is_lost) && owners.iter().filter(lacks).count() * 2 > owners.len()
+                let waits = owners.iter().any(|seat| is_lost(seat) && !back.contains(seat));
+                let lacks = |seat: &&Seat| is_lost(seat) || waits && incomplete.contains(seat);
+                owners.iter().filter(lacks).count() * 2 > owners.len()
             })
         });
         let is_settled = ring.is_some_and(|ring| !ring.is_moving());
-        self.is_starved = self.lacks_copies && is_settled && !incomplete.is_empty();
+        self.is_starved =
+            self.lacks_copies && is_settled && !incomplete.is_empty() && back.is_empty();
+        let members = ring.iter().flat_map(|ring| ring.members());
+        let movers = members.filter(|it| it.tenure != Tenure::Member && !is_lost(&it.seat()));
+        self.movers = movers.map(|it| it.name.clone()).collect();
         self.left = ring.map(|ring| {
             let voters = ring.voters();
             let stays = |seat: &&_| !lost.iter().any(|name| name.seat() == **seat);
             (voters.iter().filter(stays).count(), voters.len())
         });
-    }
-
-    /// Notes that some of the lost are back, and empty. The order may then be refused, since an owner that recovers
-    /// need not be waiting for those that are still away.
-    pub(crate) fn note_some_are_back(&mut self) {
-        self.is_starved = false;
     }
 
     /// Records the response of `node`.
@@ -63,6 +77,7 @@ impl Orders {
             Err(_) => self.left.is_none(),
             Ok(_) => false,
         };
+        self.asks_for_movers = matches!(result, Err(OrderRefused::Unreachable { .. }));
         let Some((left, voters)) = self.left else {
             return;
         };
@@ -71,6 +86,11 @@ impl Orders {
             Ok(_) if !is_needed && !self.lacks_copies => "goes on without the others",
             Err(OrderRefused::NotNeeded) if is_needed || self.is_starved => {
                 "does not go on without the others"
+            }
+            Err(OrderRefused::Unreachable { members })
+                if !members.iter().all(|it| self.movers.contains(it)) =>
+            {
+                "waits for a node that is named, or neither joins nor leaves"
             }
             Ok(_) | Err(_) => return,
         };
@@ -81,6 +101,11 @@ impl Orders {
     #[must_use]
     pub fn is_to_be_tried_again(&self) -> bool {
         self.is_to_be_tried_again
+    }
+
+    /// Whether the last order was refused for want of a joining or leaving member.
+    pub(crate) fn asks_for_movers(&self) -> bool {
+        self.asks_for_movers
     }
 
     /// Checks that each order was correctly executed or rejected.
@@ -122,6 +147,12 @@ mod tests {
         assert!(
             verdict(3, 5, Ok(Epoch(7))).unwrap_err().text.starts_with("3 of 5 voters are left")
         );
+    }
+
+    #[test]
+    fn an_order_waits_for_no_settled_member() {
+        let members = vec![NodeName::new("n2").unwrap()];
+        assert!(verdict(1, 3, Err(OrderRefused::Unreachable { members })).is_err());
     }
 
     #[test]

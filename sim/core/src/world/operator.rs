@@ -25,14 +25,15 @@ pub struct GoOnWithout {
     at: NodeIndex,
     lost: Vec<NodeIndex>,
     tries_left: u32,
-    was_refused: bool,
+    /// Whether a refusal has asked for more names. The operator then adds those of the nodes that have left.
+    names_leavers: bool,
 }
 
 impl World {
     /// Makes an operator order `at`, or the next available node, to continue without the
     /// permanently `lost` nodes. The operator retries until those nodes are seen to be gone.
     pub fn go_on_without(&mut self, at: NodeIndex, lost: Vec<NodeIndex>) {
-        self.order_later(GoOnWithout { at, lost, tries_left: TRIES_MAX, was_refused: false });
+        self.order_later(GoOnWithout { at, lost, tries_left: TRIES_MAX, names_leavers: false });
     }
 
     fn order_later(&mut self, order: GoOnWithout) {
@@ -65,8 +66,7 @@ impl World {
         let mut lost: Vec<NodeName> =
             order.lost.iter().map(|node| self.nodes[node.at()].name.clone()).collect();
         let ring = self.view(node).and_then(|view| view.ring.clone());
-        // Once refused, the operator also names the nodes that have left and that this ring still lists.
-        if let Some(ring) = ring.as_ref().filter(|_| order.was_refused) {
+        if let Some(ring) = ring.as_ref().filter(|_| order.names_leavers) {
             let others = self.nodes().filter(|it| !order.lost.contains(it));
             let left =
                 others.map(|it| &self.nodes[it.at()]).filter(|it| it.left_in == Some(it.starts));
@@ -75,20 +75,20 @@ impl World {
         let known =
             self.nodes[node.at()].life.as_ref().map(|it| it.control.reconfigurator().known());
         let status = |seat| known.and_then(|known| known.present(seat));
-        let gone = lost.iter().filter(|name| status(name.seat()).is_none()).count();
-        let waits = |seat: &_| gone > 0 && status(*seat).is_some_and(|it| it.pending > 0);
+        let back: Vec<_> =
+            lost.iter().map(NodeName::seat).filter(|it| status(*it).is_some()).collect();
+        let waits =
+            |seat: &_| back.len() < lost.len() && status(*seat).is_some_and(|it| it.pending > 0);
         let members = ring.iter().flat_map(|ring| ring.members());
         let incomplete: Vec<_> = members.map(|member| member.seat()).filter(waits).collect();
-        self.orders.expect(ring.as_deref(), &lost, &incomplete);
-        if gone < lost.len() {
-            self.orders.note_some_are_back();
-        }
+        self.orders.expect_with_back(ring.as_deref(), &lost, &back, &incomplete);
         self.tell_control(
             node,
             ControlIn::Order { caller: OPERATOR, order: Order::Recover { lost } },
         );
         if self.orders.is_to_be_tried_again() {
-            return self.order_later(GoOnWithout { was_refused: true, ..order });
+            order.names_leavers |= self.orders.asks_for_movers();
+            return self.order_later(order);
         }
         let text = format!("is to go on without {}", nodes(&order.lost));
         self.tell_recorder(|recorder, now| recorder.mark(now, node, text));
