@@ -23,7 +23,9 @@ pub(crate) use held_back::{held_back, misfit};
 pub use history::History;
 pub use known::PeerStatuses;
 pub use next::{Next, Target, can_evict, deposed, starves_without, target};
-pub(crate) use next::{may_have_lapsed, may_lapse, outnumbered, stranded_without, voters};
+pub(crate) use next::{
+    may_have_lapsed, may_lapse, missing_movers, outnumbered, stranded_without, voters,
+};
 pub use order::{Change, Define, Order, OrderRefused, Past, Plan};
 pub use plan::{MEMBER_DOWN, has_left, ordered, plan, plan_goal, waits};
 pub use settings::{ChangeMode, Housekeeping, Settings};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::actor::Wall;
-use crate::id::{PartitionId, Seat};
+use crate::id::{NodeName, PartitionId, Seat};
 use crate::reconfiguration::node_status::NodeStatus;
 use crate::reconfiguration::policy::PeerStatuses;
 use crate::ring::{Member, Ring, RingError, Tenure};
@@ -238,6 +238,14 @@ fn lacks_primaries(ring: &Ring) -> bool {
 pub fn can_evict(ring: &Ring, gone: &[Seat]) -> bool {
     let left = ring.members().iter().map(Member::seat).filter(|it| !gone.contains(it)).collect();
     can_all_be_copied(ring, &left)
+}
+
+/// The joining and leaving members that are not present, which a recovery must name. It would make them voters, and owners
+/// if it ends the move, and the cluster would wait for them. Nor may it drop one unasked: that may have the last copy of a write.
+pub(crate) fn missing_movers(ring: &Ring, known: &PeerStatuses) -> Vec<NodeName> {
+    let is_missing =
+        |it: &&Member| it.tenure != Tenure::Member && known.present(it.seat()).is_none();
+    ring.members().iter().filter(is_missing).map(|it| it.name.clone()).collect()
 }
 
 /// Whether an owner that recovers its records waits for one of the members `gone`, and so would wait

@@ -8,7 +8,7 @@ use thiserror::Error;
 use crate::id::{Epoch, NodeName, Seat};
 use crate::reconfiguration::node_status::NodeStatus;
 use crate::reconfiguration::policy::PeerStatuses;
-use crate::reconfiguration::policy::next::{can_be_copied, has_data, sources};
+use crate::reconfiguration::policy::next::{can_be_copied, has_data, missing_movers, sources};
 use crate::ring::{Member, Ring};
 
 /// Why a node or its cluster cannot make progress. The message names what it waits for, and what to
@@ -78,7 +78,7 @@ pub enum Stuck {
         epoch: Epoch,
         /// How many voters it has.
         voters: usize,
-        /// The unreachable voters.
+        /// The unreachable voters, and the unreachable members that are joining or leaving.
         away: Vec<NodeName>,
         /// The voters replaced on their seats by nodes without their voting state.
         lost: Vec<NodeName>,
@@ -100,7 +100,7 @@ pub enum Stuck {
         epoch: Epoch,
         /// How many partitions.
         partitions: usize,
-        /// Their unreachable owners, in order.
+        /// Their unreachable owners, and the unreachable members that are joining or leaving, in order.
         away: Vec<NodeName>,
     },
     /// A move waits for an unreachable member that will not be evicted automatically.
@@ -173,7 +173,9 @@ impl Stuck {
             return None;
         }
         let returns_help = !away.is_empty() && decide(left + away.len(), 0);
+        away.extend(missing_movers(ring, known));
         away.sort_unstable();
+        away.dedup();
         lost.sort_unstable();
         Some(Self::Voters { epoch: ring.epoch(), voters: count, away, lost, returns_help })
     }
@@ -215,6 +217,7 @@ impl Stuck {
                 away.extend(owners.iter().filter(|seat| !there.contains(seat)));
             }
         }
+        away.extend(missing_movers(ring, known).iter().map(NodeName::seat));
         let members = ring.members().iter().filter(|member| away.contains(&member.seat()));
         let away = members.map(|member| member.name.clone()).collect();
         (partitions > 0).then_some(Self::Copies { epoch: ring.epoch(), partitions, away })

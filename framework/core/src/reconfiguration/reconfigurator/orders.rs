@@ -8,7 +8,7 @@ use crate::change;
 use crate::id::{CallerId, Epoch, NodeName, PartitionId, Seat, check_name};
 use crate::reconfiguration::policy::{self, Change, Order, OrderRefused};
 use crate::reconfiguration::reconfigurator::{Out, Reconfigurator};
-use crate::ring::{FEATURE_LEVEL, Goal, Ring, RingError, Tenure};
+use crate::ring::{FEATURE_LEVEL, Goal, Ring, RingError};
 
 /// An operator waiting for a proposal to be decided.
 #[derive(Debug)]
@@ -309,11 +309,11 @@ impl Reconfigurator {
             {
                 return Err(OrderRefused::NotNeeded);
             }
-            check_movers(&ring, &seats, &away)?;
+            self.check_movers(&ring, lost)?;
             let next = ring.without(now.wall, &gone, &away)?;
             return Ok(Recovery::Proposed(self.conclude(next, &stranded, &given_up)));
         }
-        check_movers(&ring, &seats, &away)?;
+        self.check_movers(&ring, lost)?;
         let doubted = policy::may_have_lapsed(&ring, &seats, &away);
         let ring = match left {
             // No voter remains, so the members that have returned become the voters.
@@ -337,6 +337,13 @@ impl Reconfigurator {
         Ok(Recovery::Imposed(self.conclude(next, &stranded, &given_up)))
     }
 
+    /// Checks that each [missing mover](policy::missing_movers) is among the `lost`.
+    fn check_movers(&self, ring: &Ring, lost: &[NodeName]) -> Result<(), OrderRefused> {
+        let mut members = policy::missing_movers(ring, &self.known);
+        members.retain(|it| !lost.contains(it));
+        if members.is_empty() { Ok(()) } else { Err(OrderRefused::Unreachable { members }) }
+    }
+
     /// The `ring` of a recovery, with its generations and what it gives up.
     fn conclude(
         &mut self,
@@ -348,14 +355,4 @@ impl Reconfigurator {
         self.giving_up = (!ring.is_finalized()).then(|| (Arc::clone(&ring), given_up.len()));
         ring
     }
-}
-
-/// Checks that each joining or leaving member is there, or among the `lost`. A recovery makes it a voter, and an owner
-/// if it ends the move, so the cluster would wait for a node that the operator had no reason to name. Nor can it be
-/// dropped unasked: it may have the last copy of a write.
-fn check_movers(ring: &Ring, lost: &[Seat], away: &[Seat]) -> Result<(), OrderRefused> {
-    let movers = ring.members().iter().filter(|it| it.tenure != Tenure::Member);
-    let missing = movers.filter(|it| away.contains(&it.seat()) && !lost.contains(&it.seat()));
-    let members: Vec<_> = missing.map(|it| it.name.clone()).collect();
-    if members.is_empty() { Ok(()) } else { Err(OrderRefused::Unreachable { members }) }
 }

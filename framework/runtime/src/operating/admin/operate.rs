@@ -94,8 +94,9 @@ async fn recover<A: App + Sync>(State(handle): State<Handle<A>>, body: Bytes) ->
             }
             if let Err(OrderError::Refused(OrderRefused::Unreachable { members })) = &result {
                 let text = format!(
-                    "nothing was done: a recovery makes members of the nodes that are joining or leaving, \
-                     and these are down: {}. Start them, or name them as lost too",
+                    "nothing was done: a recovery keeps the nodes that were joining, leaving or being \
+                     removed, and these are down: {}. Start them if you can, since they may have the \
+                     last copy of some records; otherwise name them as lost too",
                     texts(members).join(", ")
                 );
                 return refuse(StatusCode::CONFLICT, "unreachable", &text);

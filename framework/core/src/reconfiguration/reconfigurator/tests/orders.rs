@@ -126,6 +126,8 @@ fn a_recovery_counts_on_no_joining_or_leaving_node_that_is_down() {
         for name in ["b", "c", "d"] {
             nodes.stop(name);
         }
+        let stuck = nodes.nodes[&seat("a")].control.reconfigurator().stuck().unwrap().to_string();
+        assert!(stuck.contains("`peer-ring ring recover --lost b c d`"), "{stuck}");
         let mut recover = |lost: &[&str]| {
             let caller =
                 nodes.order("a", Order::Recover { lost: lost.iter().map(|it| name(it)).collect() });
@@ -209,4 +211,35 @@ fn an_order_moves_a_member_to_a_zone_with_a_valid_name() {
     assert!(matches!(move_to("no zone"), Err(OrderRefused::BadName(_))));
     assert!(move_to("east").is_ok());
     assert_eq!(nodes.ring("c").member(seat("b")).unwrap().zone.as_deref(), Some("east"));
+}
+
+fn joining(founders: &[&str], joiner: &str) -> Nodes {
+    let mut nodes = Nodes::founded(founders);
+    nodes.unready.extend(founders.iter().chain([&joiner]).map(|it| seat(it)));
+    nodes.start(joiner);
+    nodes.pass(LONG);
+    assert!(nodes.ring("a").is_moving());
+    nodes
+}
+
+#[test]
+fn a_recovery_needs_no_word_on_a_joiner_that_is_up_or_a_member_that_is_down() {
+    let mut nodes = joining(&["a", "b", "c", "d"], "e");
+    ["b", "c", "d"].iter().for_each(|it| nodes.stop(it));
+    let caller = nodes.order("a", Order::Recover { lost: vec![name("b"), name("c")] });
+    assert!(nodes.answers[&caller].is_ok(), "{:?}", nodes.answers[&caller]);
+}
+
+#[test]
+fn a_recovery_that_the_voters_decide_counts_on_no_joiner_that_is_down() {
+    let mut nodes = joining(&["a", "b", "c", "d", "e"], "f");
+    let ring = nodes.ring("a");
+    let lost = [["b", "c"], ["b", "d"], ["b", "e"], ["c", "d"], ["c", "e"], ["d", "e"]]
+        .into_iter()
+        .find(|it| !crate::reconfiguration::policy::can_evict(ring, &it.map(seat)))
+        .unwrap();
+    lost.iter().chain(&["f"]).for_each(|it| nodes.stop(it));
+    let caller = nodes.order("a", Order::Recover { lost: lost.map(name).to_vec() });
+    let refused = OrderRefused::Unreachable { members: vec![name("f")] };
+    assert_eq!(nodes.answers.get(&caller), Some(&Err(refused)));
 }
