@@ -33,6 +33,7 @@ impl Coordinator {
             asked: SmallVec::new(),
             answers: SmallVec::new(),
             late_at: None,
+            overdue: Replicas::default(),
             votes: SmallVec::new(),
         };
         if op.quorums.are_two() {
@@ -46,10 +47,7 @@ impl Coordinator {
                 read.asked.push((index, now.tick));
             }
         }
-        let mut asked = Replicas::default();
-        while let Some(index) = self.ask(now, id, op, &mut read, op.quorums.wanting(asked), out) {
-            asked.insert(index);
-        }
+        self.ask_quorum(now, id, op, &mut read, out);
         if switched_on(Mark::SpareReadAtOnce) {
             let anybody = op.quorums.wanting(Replicas::default());
             self.ask(now, id, op, &mut read, anybody, out);
@@ -57,8 +55,24 @@ impl Coordinator {
         op.enter(Stage::Read(read));
     }
 
+    /// Queries as many more replicas as make a quorum with those that have responded. Returns whether it found any.
+    #[inline]
+    fn ask_quorum(
+        &self,
+        now: Now,
+        id: RequestId,
+        op: &Op,
+        read: &mut Read,
+        out: &mut Outbox<Out>,
+    ) -> bool {
+        let mut counted = read.tally.agreed();
+        while let Some(index) = self.ask(now, id, op, read, op.quorums.wanting(counted), out) {
+            counted.insert(index);
+        }
+        counted != read.tally.agreed()
+    }
+
     /// Queries one more replica for each layout that needs responses, or one for both if possible.
-    /// Returns whether any replica was queried.
     fn ask_spares(
         &self,
         now: Now,
@@ -67,7 +81,7 @@ impl Coordinator {
         read: &mut Read,
         mut wanting: Wanting,
         out: &mut Outbox<Out>,
-    ) -> bool {
+    ) {
         let mut has_asked = false;
         while let Some(index) = self.ask(now, id, op, read, wanting, out) {
             wanting.serve(index);
@@ -76,7 +90,6 @@ impl Coordinator {
         if !has_asked {
             read.late_at = None;
         }
-        has_asked
     }
 
     /// Queries the fastest replica that is needed and not yet queried, preferring one that counts
@@ -111,18 +124,19 @@ impl Coordinator {
         Some(index)
     }
 
-    /// When the slowest of the replicas that were asked is late; `None` when there is no spare.
+    /// When the slowest of the replicas that may still be on time is late; `None` when there is no spare.
     fn late_at(&self, now: Now, op: &Op, read: &Read) -> Option<Instant> {
         if crate::planted!("no-spare-is-asked", read.asked.len() == op.replicas.len(), true) {
             return None;
         }
-        let open = read.asked.iter().filter(|(index, _)| read.tally.is_open(*index));
+        let is_expected = |index| read.tally.is_open(index) && !read.overdue.contains(index);
+        let open = read.asked.iter().filter(|(index, _)| is_expected(*index));
         let span = open.map(|(index, _)| self.late_after(op.seat(*index))).max();
         let (min, max) = (self.settings.hedge_after_min, self.hedge_after_max(op, 1));
         Some(now.tick + span.unwrap_or_default().min(max).max(min))
     }
 
-    /// Sends a read whose replicas are late to a spare replica.
+    /// Sends a read to a spare for each replica that is late.
     pub(super) fn hedge_read(
         &mut self,
         now: Now,
@@ -137,10 +151,11 @@ impl Coordinator {
         for (index, asked_at) in &read.asked {
             if read.tally.is_open(*index) {
                 self.sample(op.seat(*index), now.tick.since(*asked_at));
+                read.overdue.insert(*index);
             }
         }
-        let wanting = op.quorums.wanting(read.tally.agreed());
-        if self.ask_spares(now, id, op, &mut read, wanting, out) {
+        read.late_at = None;
+        if self.ask_quorum(now, id, op, &mut read, out) {
             self.counters.hedged_reads += 1;
             reached(Mark::SpareRead);
         }

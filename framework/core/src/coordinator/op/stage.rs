@@ -62,6 +62,8 @@ pub struct Read {
     pub asked: SmallVec<[(u8, Instant); 3]>,
     pub answers: SmallVec<[ReplicaAnswer; 3]>,
     pub late_at: Option<Instant>,
+    /// The replicas that were late. The next spare does not wait for them again.
+    pub overdue: Replicas,
     pub votes: SmallVec<[ReadVote; 2]>,
 }
 

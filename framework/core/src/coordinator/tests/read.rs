@@ -59,6 +59,31 @@ fn a_peer_known_to_be_fast_is_late_long_before_one_that_is_not_known() {
 }
 
 #[test]
+fn each_late_replica_gets_its_spare_at_once() {
+    let ring = sample::ring_with(1, 7, &["a", "b", "c", "d", "e", "f", "g"]);
+    let mut world = World::on(ring, 0, Settings::default());
+    world.ask(Plan::read(7, 3), &get("k"));
+    world.answer(0, executed(5, 10));
+    world.pass(world.coordinator.settings.hedge_after_max);
+    assert_eq!(world.asked().len(), 5);
+}
+
+#[test]
+fn a_replica_that_was_late_is_not_waited_for_again() {
+    let ring = sample::ring_with(1, 5, &["a", "b", "c", "d", "e"]);
+    let mut world = World::on(ring, 0, Settings::default());
+    for peer in [2, 3, 4] {
+        world.coordinator.sample(world.owner(peer), millis(1));
+    }
+    world.ask(Plan::read(5, 2), &get("k"));
+    world.answer(0, executed(5, 10));
+    world.pass(world.coordinator.settings.hedge_after_max);
+    assert_eq!(world.asked().len(), 3);
+    world.pass(world.coordinator.settings.hedge_after_min);
+    assert_eq!(world.asked().len(), 4);
+}
+
+#[test]
 fn a_spare_is_not_blamed_for_the_time_before_it_was_asked() {
     let mut world = World::primary();
     world.ask(Plan::read(3, 2), &get("k"));
@@ -85,6 +110,7 @@ fn a_spare_asked_after_a_refusal_is_late_by_its_own_measure() {
         world.coordinator.sample(world.owner(peer), millis(1));
     }
     world.ask(Plan::read(5, 2), &get("k"));
+    world.answer(0, executed(5, 10));
     // This replica's latency is unknown, so it would have had a long hedge delay.
     world.refuse(1, Refusal::Recovering);
     assert_eq!(world.asked().len(), 3);
