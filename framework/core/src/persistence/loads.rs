@@ -5,8 +5,8 @@
 //! the local coordinator or handoff has abandoned its request meanwhile, the request is dropped.
 //!
 //! A load waits behind the writes before it. If the disk leaves the oldest one unanswered for a while, it has **stalled**,
-//! and until it answers, this node proposes no changes and leads no writes that need a load. The other owners do that
-//! meanwhile. The [`pages`] of transfers take long on any disk, and do not count for that.
+//! and until it answers, this node proposes no changes. It also leaves a led write that needs a load to another owner, if
+//! one can take it. The [`pages`] of transfers take long on any disk, so they never count as a stall.
 
 mod pages;
 
