@@ -198,3 +198,18 @@ fn what_is_written_bears_the_epoch_of_its_layout() {
     assert_eq!(world.stamp_to(0).epoch, since);
     assert!(since < world.known.epoch());
 }
+
+#[test]
+fn a_late_read_stops_hedging_when_no_other_replica_would_help() {
+    let mut world = World::on(sample::ring(&["a", "b", "c", "d", "e"]), 0, Settings::default());
+    let gone = [world.owner(1), world.owner(2)];
+    let members = world.known.members().iter().filter(|it| !gone.contains(&it.seat()));
+    let ring = world.known.begin(world.now.wall, members.cloned().collect()).unwrap();
+    world.learn(Arc::new(ring));
+    world.ask(Plan::read(3, 2), &get("k"));
+    for owner in world.asked().into_iter().filter(|it| *it < 3) {
+        world.answer(owner, executed(5, 10));
+    }
+    (0..3).for_each(|_| world.pass(world.coordinator.settings.hedge_after_max));
+    assert_eq!((world.asked().len(), world.coordinator.counters().hedged_reads), (4, 1));
+}

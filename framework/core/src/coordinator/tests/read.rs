@@ -84,6 +84,21 @@ fn a_replica_that_was_late_is_not_waited_for_again() {
 }
 
 #[test]
+fn none_of_several_late_replicas_is_waited_for_again() {
+    let ring = sample::ring_with(1, 7, &["a", "b", "c", "d", "e", "f", "g"]);
+    let mut world = World::on(ring, 0, Settings::default());
+    for peer in 3..7 {
+        world.coordinator.sample(world.owner(peer), millis(1));
+    }
+    world.ask(Plan::read(7, 3), &get("k"));
+    world.answer(0, executed(5, 10));
+    world.pass(world.coordinator.settings.hedge_after_max);
+    assert_eq!(world.asked(), [0, 1, 2, 3, 4]);
+    world.pass(world.coordinator.settings.hedge_after_min);
+    assert_eq!(world.asked().len(), 7);
+}
+
+#[test]
 fn a_spare_is_not_blamed_for_the_time_before_it_was_asked() {
     let mut world = World::primary();
     world.ask(Plan::read(3, 2), &get("k"));

@@ -7,6 +7,7 @@ use crate::actor::Wall;
 use crate::id::{CallerId, NodeId, NodeName};
 use crate::key::Partitions;
 use crate::membership::{self, Sighting};
+use crate::options::Options;
 use crate::peer::Message;
 use crate::reconfiguration::policy::{ChangeMode, Order};
 use crate::ring::Reason;
@@ -45,6 +46,7 @@ struct Nodes {
     /// Whether discovery lists no nodes.
     discovery_is_blind: bool,
     settings: policy::Settings,
+    options: Options,
     /// Whether a node keeps its identity and votes across restarts.
     has_disks: bool,
     definitions: crate::ring::Definitions,
@@ -101,6 +103,7 @@ impl Nodes {
             first_fact: None,
             discovery_is_blind: false,
             settings: policy::Settings { alone_for: Duration::ZERO, ..Default::default() },
+            options: Default::default(),
             has_disks: false,
             kept: BTreeMap::new(),
             uninformed: None,
@@ -151,7 +154,7 @@ impl Nodes {
             ..Settings::default()
         };
         let control = Control::new(ControlSettings {
-            options: Default::default(),
+            options: self.options.clone(),
             is_ephemeral: false,
             hears_of_deletions: false,
             me: Member { id, vote: id, ..Member::new(name(text)) },

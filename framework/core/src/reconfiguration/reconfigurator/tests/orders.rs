@@ -6,6 +6,11 @@ fn remove(text: &str) -> Change {
     Change { remove: vec![name(text)], ..Change::default() }
 }
 
+/// Why `a` is stuck, and what it advises.
+fn advice(nodes: &Nodes) -> String {
+    nodes.nodes[&seat("a")].control.reconfigurator().stuck().unwrap().to_string()
+}
+
 #[test]
 fn by_hand_nothing_changes_before_it_is_ordered() {
     let mut nodes = Nodes::new(2);
@@ -126,7 +131,7 @@ fn a_recovery_counts_on_no_joining_or_leaving_node_that_is_down() {
         for name in ["b", "c", "d"] {
             nodes.stop(name);
         }
-        let stuck = nodes.nodes[&seat("a")].control.reconfigurator().stuck().unwrap().to_string();
+        let stuck = advice(&nodes);
         assert!(stuck.contains("`peer-ring ring recover --lost b c d`"), "{stuck}");
         let mut recover = |lost: &[&str]| {
             let caller =
@@ -238,8 +243,39 @@ fn a_recovery_that_the_voters_decide_counts_on_no_joiner_that_is_down() {
         .into_iter()
         .find(|it| !crate::reconfiguration::policy::can_evict(ring, &it.map(seat)))
         .unwrap();
-    lost.iter().chain(&["f"]).for_each(|it| nodes.stop(it));
+    nodes.stop("f");
+    nodes.stop(lost[0]);
+    let needless = nodes.order("a", Order::Recover { lost: vec![name(lost[0])] });
+    assert_eq!(nodes.answers[&needless], Err(OrderRefused::NotNeeded));
+    nodes.stop(lost[1]);
+    let order = format!("`peer-ring ring recover --lost {} f`", lost.join(" "));
+    assert!(advice(&nodes).contains(&order), "{}", advice(&nodes));
     let caller = nodes.order("a", Order::Recover { lost: lost.map(name).to_vec() });
     let refused = OrderRefused::Unreachable { members: vec![name("f")] };
     assert_eq!(nodes.answers.get(&caller), Some(&Err(refused)));
+}
+
+#[test]
+fn the_advice_does_not_promise_that_a_joiner_brings_lost_votes_back() {
+    let mut nodes = joining(&["a", "b", "c"], "d");
+    ["b", "c", "d"].iter().for_each(|it| nodes.stop(it));
+    ["b", "c"].iter().for_each(|it| nodes.start(it));
+    nodes.pass(LONG);
+    assert!(advice(&nodes).contains("first start d if you can"), "{}", advice(&nodes));
+}
+
+#[test]
+fn a_joiner_that_is_down_does_not_hold_up_the_automatic_recovery() {
+    let mut nodes = Nodes::new(3);
+    nodes.options.housekeeping.recovers_by_itself = true;
+    ["a", "b", "c"].iter().for_each(|it| nodes.start(it));
+    nodes.unready.extend(["a", "b", "c", "d"].map(seat));
+    nodes.start("d");
+    nodes.pass(LONG);
+    assert_eq!(nodes.members("a"), ["a", "b", "c", "d"]);
+    ["b", "c", "d"].iter().for_each(|it| nodes.stop(it));
+    ["b", "c"].iter().for_each(|it| nodes.start(it));
+    nodes.unready.clear();
+    nodes.pass(LONG);
+    assert_eq!(nodes.members("a"), ["a", "b", "c"]);
 }
