@@ -25,6 +25,27 @@ fn the_check_of_status_fails_only_without_a_quorum() {
 }
 
 #[test]
+fn the_check_of_status_fails_while_the_future_owners_have_no_quorum() {
+    let mut cluster =
+        Growing::new("ring: {settle_delay_ms: 100}\ntransfers: {bytes_per_second: 2000}\n");
+    (0..3).for_each(|at| cluster.launch(at));
+    cluster.wait_replicated();
+    let (mut client, long) = (cluster.client(0), "v".repeat(4_000));
+    for key in 0..200 {
+        assert_eq!(client.put(&format!("/v1/kv/default/{key}"), &long).unwrap().status, 204);
+    }
+    cluster.launch(3);
+    cluster.wait_moving(3);
+    let check = |cluster: &Growing| at(cluster, 0, &["status", "--check"]);
+    cluster.kill(3);
+    until("n4 is missed", PATIENCE, || cluster.said(0).contains("n4 is down"));
+    assert_eq!(check(&cluster).0, Some(0));
+    cluster.kill(2);
+    until("it fails", PATIENCE, || check(&cluster).0.is_some_and(|code| code != 0));
+    assert!(at(&cluster, 0, &["status"]).1.contains("no majority: "));
+}
+
+#[test]
 fn status_shows_a_lapse_until_the_member_is_back() {
     let mut cluster = Growing::new(
         "ring: {bootstrap_expect: 3, partitions: 4}\ndata: {directory: '{folder}/{at}', memory_bytes_max: 1MiB}\n",

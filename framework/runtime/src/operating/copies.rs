@@ -9,7 +9,7 @@ pub(crate) struct Copies {
     pub partitions: u64,
     /// The copies on members that it does not reach.
     pub missing: u64,
-    /// The partitions of which that is half or more.
+    /// The partitions of whose owners, or future owners during a move, it reaches half at most.
     pub without_majority: u64,
 }
 
@@ -19,11 +19,15 @@ impl Copies {
         let mut copies = Self { partitions: ring.partitions().count().into(), ..Self::default() };
         let is_away = |seat: &Seat| *seat != here && view.health.state(*seat) != PeerState::Alive;
         let away: Vec<_> = ring.members().iter().map(|it| it.seat()).filter(is_away).collect();
+        let missing = |seats: &[Seat]| seats.iter().filter(|it| away.contains(it)).count();
+        let lacks_majority = |seats: &[Seat]| missing(seats) * 2 >= seats.len();
         for partition in ring.partitions().iter().take_while(|_| !away.is_empty()) {
             let owners = ring.owners(partition, ring.replicas());
-            let missing = owners.iter().filter(|it| away.contains(it)).count();
-            copies.missing += missing as u64;
-            copies.without_majority += u64::from(missing * 2 >= owners.len());
+            // A request to a partition that moves needs a quorum in both layouts.
+            let targets = ring.targets(partition, ring.target_replicas());
+            copies.missing += missing(owners) as u64;
+            copies.without_majority +=
+                u64::from(lacks_majority(owners) || targets.is_some_and(lacks_majority));
         }
         copies
     }
@@ -31,13 +35,12 @@ impl Copies {
     /// Describes the missing ones for the operator.
     pub fn trouble(self) -> Option<String> {
         let Self { missing, without_majority, .. } = self;
-        let worse = (without_majority > 0)
-            .then(|| format!("; {without_majority} partitions have no majority"));
-        (missing > 0).then(|| {
-            format!(
-                "{missing} copies of partitions are on members that do not answer{}",
-                worse.unwrap_or_default()
-            )
-        })
+        let troubles = [
+            (missing, "copies of partitions are on members that do not answer"),
+            (without_majority, "partitions have no majority"),
+        ];
+        let present = troubles.iter().filter(|(count, _)| *count > 0);
+        let texts: Vec<_> = present.map(|(count, what)| format!("{count} {what}")).collect();
+        (!texts.is_empty()).then(|| texts.join("; "))
     }
 }

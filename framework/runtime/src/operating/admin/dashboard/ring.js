@@ -17,13 +17,14 @@ const isDown = (member) => member.state !== "alive" && member.state !== "suspect
 const names = (places) => places.map((at) => ring.members[at].name).join(", ");
 const arriving = (ring, partition) => (ring.targets[partition] ?? []).filter((at) => !ring.owners[partition].includes(at));
 
-// How many partitions have an owner that is down, and how many have no majority left.
-export function missing({ owners, members }) {
-  const down = owners.map((places) => [places.filter((at) => isDown(members[at])).length, places.length]);
+// How many partitions have an owner that is down, and how many have no majority of their owners or future owners left.
+export function missing({ owners, targets, members }) {
+  const down = (places) => places.filter((at) => isDown(members[at])).length;
+  const lacksMajority = (places) => places !== undefined && 2 * down(places) >= places.length;
   return {
     members: members.filter(isDown),
-    short: down.filter(([gone]) => gone > 0).length,
-    blocked: down.filter(([gone, all]) => 2 * gone >= all).length,
+    short: owners.filter((places) => down(places) > 0).length,
+    blocked: owners.filter((places, partition) => lacksMajority(places) || lacksMajority(targets[partition])).length,
   };
 }
 
