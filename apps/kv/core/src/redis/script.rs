@@ -151,7 +151,9 @@ impl Engine {
         host.set("scramble", lua.create_function(|_, seed: f64| Ok(scramble(seed.to_bits())))?)?;
         host.set("steps_max", STEPS_MAX)?;
         host.set("encode", charged(&lua, &budget, json::encode)?)?;
-        host.set("decode", charged(&lua, &budget, json::decode)?)?;
+        let own = Rc::clone(&budget);
+        let decode = move |lua: &Lua, text: mlua::String| json::decode(lua, &text.as_bytes(), &own);
+        host.set("decode", charged(&lua, &budget, decode)?)?;
         host.set("pack", charged(&lua, &budget, msgpack::pack)?)?;
         host.set("unpack", charged(&lua, &budget, msgpack::unpack)?)?;
         host.set("null", mlua::Value::NULL)?;

@@ -148,6 +148,8 @@ fn a_script_that_is_stopped_writes_nothing_and_cannot_catch_that() {
         ("redis.pcall('SETRANGE', KEYS[1], 1000, 'x')", "-TOOLARGE"),
         ("for at = 1, 1001 do redis.pcall('PUBLISH', 'topic', at) end", "-TOOLARGE"),
         ("cjson.encode(('x'):rep(2 ^ 22 + 1))", "cjson takes at most"),
+        ("cjson.decode(('['):rep(128) .. (']'):rep(128))", "at most 127 deep"),
+        ("cmsgpack.unpack(string.char(145):rep(130) .. 'a')", "at most 128 deep"),
         ("string.find(('a'):rep(10000), '.-.-.-.-x')", "may take too long"),
     ] {
         for form in ["@", "pcall(function() @ end)", "xpcall(function() @ end, function() end)"] {
@@ -163,7 +165,22 @@ fn a_script_that_is_stopped_writes_nothing_and_cannot_catch_that() {
 fn a_script_that_fails_for_what_only_redis_has_writes_nothing() {
     let world = cramped();
     let mut client = Redis::to(world.redis[0]);
-    for end in ["redis.call('NOSUCH')", "bit.band(1, 1)", "return ('x'):rep(5000)"] {
+    for end in [
+        "redis.call('NOSUCH')",
+        "bit.band(1, 1)",
+        "return ('x'):rep(5000)",
+        "cjson.encode_sparse_array(true)",
+        "cmsgpack.unpack_one('a')",
+        "string.gfind('a', 'a')",
+        "cjson.decode(string.char(34, 255, 34))",
+        "cjson.decode(string.char(34, 9, 34))",
+        "cjson.decode('[1e999]')",
+        "cjson.decode('[01]')",
+        "cjson.decode('[NaN]')",
+        "cjson.decode('[Infinity]')",
+        "cjson.decode('[0x10]')",
+        "cjson.decode('[+1]')",
+    ] {
         assert!(eval(&mut client, "EVAL", &format!("{WRITES} {end}")).starts_with('-'), "{end}");
         assert_eq!(client.ask("DBSIZE"), ":0", "{end}");
     }
@@ -175,7 +192,15 @@ fn a_script_that_fails_for_what_only_redis_has_writes_nothing() {
 fn a_script_keeps_what_it_wrote_before_an_error_of_its_own() {
     let world = World::alone();
     let mut client = Redis::to(world.redis[0]);
-    for end in ["error('no')", "return {err = 'NO'}", "redis.call('INCR', KEYS[2])", "return x"] {
+    for end in [
+        "error('no')",
+        "return {err = 'NO'}",
+        "redis.call('INCR', KEYS[2])",
+        "return x",
+        "cjson.decode('{bad')",
+        "cmsgpack.unpack(string.char(145))",
+        "string.nosuch('a')",
+    ] {
         assert!(eval(&mut client, "EVAL", &format!("{WRITES} {end}")).starts_with('-'), "{end}");
         assert_eq!(client.ask("DEL {t}a {t}b"), ":2", "{end}");
     }
@@ -218,6 +243,18 @@ fn keys_stops_a_script_where_it_could_miss_some() {
         assert!(keys(&agreed, pattern).starts_with("-CROSSSLOT KEYS in a script"), "{pattern}");
     }
     assert!(keys(&world(1, Consistency::Quorum), "{t}*").ends_with("a namespace that is agreed"));
+}
+
+#[test]
+fn texts_are_decoded_down_to_the_stated_depth() {
+    let world = World::alone();
+    let mut client = Redis::to(world.redis[0]);
+    for decoded in [
+        "cjson.decode(('['):rep(127) .. (']'):rep(127))",
+        "cmsgpack.unpack(string.char(145):rep(128) .. cmsgpack.pack('text'))",
+    ] {
+        assert_eq!(eval(&mut client, "EVAL", &format!("return type({decoded})")), "table");
+    }
 }
 
 #[test]

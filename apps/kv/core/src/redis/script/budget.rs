@@ -67,7 +67,7 @@ impl Budget {
         self.stop.take()
     }
 
-    /// Notes that the script has asked for a command or a library that Redis may have.
+    /// Notes that the script has asked for something that only Redis may have or do.
     pub fn note_missed(&self) {
         self.has_missed.set(true);
     }

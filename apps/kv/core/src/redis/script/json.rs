@@ -4,8 +4,12 @@ use std::io::Write;
 
 use mlua::{Error, Lua, Table, Value};
 
-/// The deepest nesting, which is also that of `serde_json`.
+use super::budget::Budget;
+
+/// The deepest nesting that is encoded.
 const DEPTH_MAX: usize = 128;
+/// The deepest nesting that `serde_json` decodes.
+const DECODED_DEPTH_MAX: usize = 127;
 /// The longest text.
 const BYTES_MAX: usize = 4 << 20;
 
@@ -15,10 +19,30 @@ pub(super) fn encode(lua: &Lua, value: Value) -> mlua::Result<mlua::String> {
     lua.create_string(text)
 }
 
-pub(super) fn decode(lua: &Lua, text: mlua::String) -> mlua::Result<Value> {
-    check_size(text.as_bytes().len(), 0)?;
-    let json = serde_json::from_slice(&text.as_bytes());
-    to_lua(lua, &json.map_err(|cause| Error::runtime(format_args!("cjson.decode: {cause}")))?)
+pub(super) fn decode(lua: &Lua, text: &[u8], budget: &Budget) -> mlua::Result<Value> {
+    check_size(text.len(), 0)?;
+    // `serde_json` tells its errors apart only by their messages.
+    let why = match serde_json::from_slice(text) {
+        Ok(json) => return to_lua(lua, &json),
+        Err(cause) => cause.to_string(),
+    };
+    if why.starts_with("recursion limit") {
+        return Err(super::limit(format_args!(
+            "cjson decodes what is nested at most {DECODED_DEPTH_MAX} deep"
+        )));
+    }
+    if redis_may_decode(text, &why) {
+        budget.note_missed();
+    }
+    Err(Error::runtime(format_args!("cjson.decode: {why}")))
+}
+
+/// Whether Redis may accept a text that is not JSON. It takes any bytes in a string, and any number that C reads.
+fn redis_may_decode(text: &[u8], why: &str) -> bool {
+    let has =
+        |word: &str| text.windows(word.len()).any(|it| it.eq_ignore_ascii_case(word.as_bytes()));
+    ["unicode", "control character", "number"].iter().any(|it| why.contains(it))
+        || ["nan", "inf", "0x", "+"].into_iter().any(has)
 }
 
 fn check_size(bytes: usize, depth: usize) -> mlua::Result<()> {

@@ -1,12 +1,14 @@
 //! `cmsgpack.pack` and `cmsgpack.unpack`.
 
 use mlua::{Error, Lua, MultiValue, Table, Value};
-use rmpv::Value as Packed;
+use rmpv::{Value as Packed, decode};
 
 /// The deepest nesting. Deeper tables are packed as nil, as in Redis.
 const DEPTH_MAX: usize = 16;
-/// The deepest nesting that is unpacked, in the decoder's steps: two for each level.
-const UNPACKED_DEPTH_MAX: usize = 256;
+/// The deepest nesting that is unpacked.
+const UNPACKED_DEPTH_MAX: usize = 128;
+/// That depth in the decoder's steps: two for each level, and up to three for the innermost value.
+const DECODER_STEPS_MAX: usize = 2 * UNPACKED_DEPTH_MAX + 3;
 /// The most values that one text gives.
 const UNPACKED_MAX: usize = 1_000;
 /// The longest text.
@@ -27,10 +29,21 @@ pub(super) fn unpack(lua: &Lua, bytes: mlua::String) -> mlua::Result<MultiValue>
                 "cmsgpack unpacks at most {UNPACKED_MAX} values"
             )));
         }
-        let value = rmpv::decode::read_value_with_max_depth(&mut rest, UNPACKED_DEPTH_MAX);
-        values.push_back(to_lua(lua, value.or(Err(Error::runtime("Missing bytes in input.")))?)?);
+        let value = decode::read_value_with_max_depth(&mut rest, DECODER_STEPS_MAX);
+        values.push_back(to_lua(lua, value.map_err(|cause| refusal(&cause))?)?);
     }
     Ok(values)
+}
+
+fn refusal(cause: &decode::Error) -> Error {
+    match cause {
+        decode::Error::DepthLimitExceeded => super::limit(format_args!(
+            "cmsgpack unpacks what is nested at most {UNPACKED_DEPTH_MAX} deep"
+        )),
+        decode::Error::InvalidMarkerRead(_) | decode::Error::InvalidDataRead(_) => {
+            Error::runtime("Missing bytes in input.")
+        }
+    }
 }
 
 fn check_size(bytes: usize) -> mlua::Result<usize> {

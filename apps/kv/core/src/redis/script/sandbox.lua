@@ -145,6 +145,7 @@ function table.remove(list, at)
 end
 
 string.dump, string.gfind = nil, nil
+setmetatable(string, { __index = function(_, name) if name == 'dump' or name == 'gfind' then host.miss() end end })
 getmetatable('').__metatable = false
 
 -- A script cannot catch the error that stops it.
@@ -192,6 +193,11 @@ local function read_only(library)
   return proxy
 end
 
+-- A library of which Redis has more. A script that fails after it has asked for the rest writes nothing.
+local function partial(library)
+  return read_only(setmetatable(library, { __index = function() host.miss() end }))
+end
+
 local globals = {
   _VERSION = _VERSION, assert = assert, error = error, getmetatable = getmetatable,
   ipairs = ipairs, next = next, pairs = pairs, rawequal = rawequal, rawget = rawget,
@@ -200,9 +206,9 @@ local globals = {
   pcall = protected,
   xpcall = function(work, handler) return handled(handler, protected(work)) end,
   math = read_only(math), string = read_only(string), table = read_only(table),
-  cjson = read_only { encode = host.encode, decode = host.decode, null = host.null },
-  cmsgpack = read_only { pack = host.pack, unpack = host.unpack },
-  redis = read_only(setmetatable({
+  cjson = partial { encode = host.encode, decode = host.decode, null = host.null },
+  cmsgpack = partial { pack = host.pack, unpack = host.unpack },
+  redis = partial {
     call = function(...)
       local reply = command(...)
       if type(reply) == 'table' and reply.err then error(reply) end
@@ -219,7 +225,7 @@ local globals = {
     log = function() end,
     REDIS_VERSION = '7.0.0', REDIS_VERSION_NUM = 0x070000,
     LOG_DEBUG = 0, LOG_VERBOSE = 1, LOG_NOTICE = 2, LOG_WARNING = 3,
-  }, { __index = function() host.miss() end })),
+  },
 }
 
 -- Redis has these. A script that fails after it has asked for one writes nothing.
