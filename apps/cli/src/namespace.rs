@@ -170,7 +170,8 @@ impl OrderArgs {
             tokio::time::sleep(LOOK_EVERY).await;
             report = self.look().await?;
         }
-        if was_changing && !self.no_wait && self.is_given_up().await? {
+        let ordered = if method == "PUT" { "defined" } else { "reshaping" };
+        if was_changing && !self.no_wait && self.is_given_up(ordered).await? {
             return Err(anyhow!("the change of {name} was given up")).or_exit(Exit::Failed);
         }
         say(match report {
@@ -185,11 +186,11 @@ impl OrderArgs {
         Ok(read::<RingReport>(&self.whom.whom.get("/v1/ring").await?)?.goal.is_some())
     }
 
-    /// Whether the last change of a namespace has ended with a cancel.
-    async fn is_given_up(&self) -> Result<bool, CommandFailure> {
+    /// Whether a cancel has followed the last ring whose reason is `ordered`.
+    async fn is_given_up(&self, ordered: &str) -> Result<bool, CommandFailure> {
         let RingHistory { mut history } = read(&self.whom.whom.get("/v1/ring/history").await?)?;
         history.sort_by_key(|ring| ring.epoch);
-        let mut since = history.iter().rev().take_while(|ring| ring.reason != "reshaping");
+        let mut since = history.iter().rev().take_while(|ring| ring.reason != ordered);
         Ok(since.any(|ring| ring.reason == "cancelled"))
     }
 

@@ -189,6 +189,26 @@ fn a_change_that_waits_for_a_member_can_be_given_up() {
 }
 
 #[test]
+fn a_new_namespace_with_more_owners_than_the_ring_is_changing_until_it_has_them() {
+    let mut cluster = running(3, "");
+    cluster.kill(2);
+    // This cancel must not count against the later order.
+    let earlier = "namespace set default -n 2 --no-wait";
+    until(earlier, PATIENCE, || try_order(&cluster, earlier).0 == Some(0));
+    until("it is given up", PATIENCE, || try_order(&cluster, "ring cancel").1.contains("given up"));
+    let create = "namespace create four -n 4 --no-wait";
+    until(create, PATIENCE, || try_order(&cluster, create).0 == Some(0));
+    let shown = json(&cluster, 0, "/v1/namespaces/four");
+    assert_eq!((&shown["n"], &shown["is_changing"]), (&3.into(), &true.into()));
+    assert_eq!(json(&cluster, 0, "/v1/namespaces/default")["is_changing"], false);
+    launch(&mut cluster, 2);
+    cluster.wait_replicated();
+    order(&cluster, "namespace create five -n 5");
+    let shown = json(&cluster, 0, "/v1/namespaces/five");
+    assert_eq!((&shown["n"], &shown["is_changing"]), (&5.into(), &false.into()));
+}
+
+#[test]
 fn a_listing_that_spans_a_switch_misses_no_key() {
     let cluster = running(1, "");
     let mut http = cluster.client(0);

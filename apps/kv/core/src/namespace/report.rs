@@ -82,6 +82,12 @@ impl Definition {
             is_dropped,
         } = self.under(name, ring);
         let Settings { n, r, w, ttl_ms } = settings;
+        let is_changing = match ring.goal() {
+            Some(Goal::Namespace { name: it, .. }) => it == name,
+            // A new namespace serves at once, but has its `n` only when the ring has as many owners.
+            Some(Goal::Balance) => n.get() > ring.replicas(),
+            Some(Goal::Partitions { .. }) | None => false,
+        };
         let n = n.get().min(ring.replicas());
         let [r, w] = [r, w].map(|quorum| quorum.map_or(n / 2 + 1, NonZeroU8::get));
         NamespaceReport {
@@ -97,7 +103,7 @@ impl Definition {
             memory_bytes_max,
             history_ms: history.filter(|_| ring.has_logs()).map(|it| it.keep_ms),
             is_dropped,
-            is_changing: matches!(ring.goal(), Some(Goal::Namespace { name: it, .. }) if it == name),
+            is_changing,
         }
     }
 }
