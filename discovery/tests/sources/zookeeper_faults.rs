@@ -197,8 +197,11 @@ async fn who_stops_at_any_moment_leaves_nothing_behind() {
     }
     tokio::time::sleep(Duration::from_millis(500)).await;
     let client = Client::connect(&server.address()).await.unwrap();
-    let left = client.list_children("/peer-ring/nodes").await.unwrap();
-    assert_eq!(left, [""; 0]);
+    match client.list_children("/peer-ring/nodes").await {
+        // On a busy machine, each may stop before it has made the path.
+        Err(zookeeper_client::Error::NoNode) => {}
+        left => assert_eq!(left.unwrap(), [""; 0]),
+    }
     assert!(slowest < Duration::from_secs(2), "{slowest:?}");
     // Nor does it take long when ZooKeeper hangs.
     let mut n1 = start(&long, "n1", "h:1");
