@@ -180,6 +180,8 @@ fn a_script_that_fails_for_what_only_redis_has_writes_nothing() {
         "cjson.decode('[Infinity]')",
         "cjson.decode('[0x10]')",
         "cjson.decode('[+1]')",
+        "cjson.decode('1.')",
+        "cjson.decode('[1]' .. string.char(0))",
     ] {
         assert!(eval(&mut client, "EVAL", &format!("{WRITES} {end}")).starts_with('-'), "{end}");
         assert_eq!(client.ask("DBSIZE"), ":0", "{end}");

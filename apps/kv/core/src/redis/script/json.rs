@@ -37,12 +37,14 @@ pub(super) fn decode(lua: &Lua, text: &[u8], budget: &Budget) -> mlua::Result<Va
     Err(Error::runtime(format_args!("cjson.decode: {why}")))
 }
 
-/// Whether Redis may accept a text that is not JSON. It takes any bytes in a string, and any number that C reads.
+/// Whether Redis may accept a text that is not JSON. It takes any bytes in a string and any number that C reads,
+/// and it ends at a zero byte.
 fn redis_may_decode(text: &[u8], why: &str) -> bool {
     let has =
         |word: &str| text.windows(word.len()).any(|it| it.eq_ignore_ascii_case(word.as_bytes()));
     ["unicode", "control character", "number"].iter().any(|it| why.contains(it))
-        || ["nan", "inf", "0x", "+"].into_iter().any(has)
+        || ["nan", "inf", "0x", "+", "\0"].into_iter().any(has)
+        || text.ends_with(b".")
 }
 
 fn check_size(bytes: usize, depth: usize) -> mlua::Result<()> {
