@@ -170,8 +170,7 @@ impl OrderArgs {
             tokio::time::sleep(LOOK_EVERY).await;
             report = self.look().await?;
         }
-        let ordered = if method == "PUT" { "defined" } else { "reshaping" };
-        if was_changing && !self.no_wait && self.is_given_up(ordered).await? {
+        if was_changing && !self.no_wait && self.is_given_up().await? {
             return Err(anyhow!("the change of {name} was given up")).or_exit(Exit::Failed);
         }
         say(match report {
@@ -186,12 +185,13 @@ impl OrderArgs {
         Ok(read::<RingReport>(&self.whom.whom.get("/v1/ring").await?)?.goal.is_some())
     }
 
-    /// Whether a cancel has followed the last ring whose reason is `ordered`.
-    async fn is_given_up(&self, ordered: &str) -> Result<bool, CommandFailure> {
+    /// Whether the last change of a namespace has ended with a cancel.
+    async fn is_given_up(&self) -> Result<bool, CommandFailure> {
         let RingHistory { mut history } = read(&self.whom.whom.get("/v1/ring/history").await?)?;
         history.sort_by_key(|ring| ring.epoch);
-        let mut since = history.iter().rev().take_while(|ring| ring.reason != ordered);
-        Ok(since.any(|ring| ring.reason == "cancelled"))
+        let reasons = history.iter().rev().map(|ring| ring.reason.as_str());
+        let mut since = reasons.take_while(|it| !matches!(*it, "reshaping" | "defined"));
+        Ok(since.any(|it| it == "cancelled"))
     }
 
     /// The namespace; `None` if the node shows none.

@@ -25,7 +25,7 @@ use peer_ring::{Failure, Handle, OrderError};
 use peer_ring_core::app::App;
 use peer_ring_core::id::{BadName, Epoch, check_name};
 use peer_ring_core::reconfiguration::policy::{Define, Order, OrderRefused};
-use peer_ring_core::ring::{self, Goal, Ring};
+use peer_ring_core::ring::{self, Goal, Ring, Strategy};
 use peer_ring_kv_core::purge::closed;
 use thiserror::Error;
 
@@ -221,7 +221,12 @@ impl NamespaceAdmin {
                 Err(OrderError::from(OrderRefused::Busy).into())
             };
         }
-        let stays = present.map(|it| it.in_ring()) == definition;
+        // A cancel may have stopped the ring short of the owners that it needs. The same definition starts that again.
+        let is_short = ring.goal().is_none()
+            && ring.definitions().is_some()
+            && ring.strategy() != Strategy::Full
+            && next.is_some_and(|it| !it.is_dropped && it.settings.n.get() > ring.replicas());
+        let stays = !is_short && present.map(|it| it.in_ring()) == definition;
         if stays && present.is_some_and(|it| it.is_agreed()) == is_agreed {
             return Ok(None);
         }

@@ -192,20 +192,23 @@ fn a_change_that_waits_for_a_member_can_be_given_up() {
 fn a_new_namespace_with_more_owners_than_the_ring_is_changing_until_it_has_them() {
     let mut cluster = running(3, "");
     cluster.kill(2);
-    // This cancel must not count against the later order.
-    let earlier = "namespace set default -n 2 --no-wait";
-    until(earlier, PATIENCE, || try_order(&cluster, earlier).0 == Some(0));
-    until("it is given up", PATIENCE, || try_order(&cluster, "ring cancel").1.contains("given up"));
+    let state = |cluster: &Growing, name: &str| {
+        let shown = json(cluster, 0, &format!("/v1/namespaces/{name}"));
+        (shown["n"].as_u64().unwrap(), shown["is_changing"].as_bool().unwrap())
+    };
     let create = "namespace create four -n 4 --no-wait";
     until(create, PATIENCE, || try_order(&cluster, create).0 == Some(0));
-    let shown = json(&cluster, 0, "/v1/namespaces/four");
-    assert_eq!((&shown["n"], &shown["is_changing"]), (&3.into(), &true.into()));
-    assert_eq!(json(&cluster, 0, "/v1/namespaces/default")["is_changing"], false);
+    assert_eq!([state(&cluster, "four"), state(&cluster, "default")], [(3, true), (3, false)]);
+    until("it is given up", PATIENCE, || try_order(&cluster, "ring cancel").1.contains("given up"));
     launch(&mut cluster, 2);
     cluster.wait_replicated();
+    assert_eq!(state(&cluster, "four"), (3, false));
+    // The cancel does not count against later orders.
+    order(&cluster, "namespace set four -n 4");
+    assert_eq!(state(&cluster, "four"), (4, false));
+    cluster.wait_replicated();
     order(&cluster, "namespace create five -n 5");
-    let shown = json(&cluster, 0, "/v1/namespaces/five");
-    assert_eq!((&shown["n"], &shown["is_changing"]), (&5.into(), &false.into()));
+    assert_eq!(state(&cluster, "five"), (5, false));
 }
 
 #[test]
