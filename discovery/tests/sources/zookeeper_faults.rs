@@ -188,7 +188,8 @@ async fn who_stops_at_any_moment_leaves_nothing_behind() {
     let mut long = settings(vec![server.address()]);
     long.session_timeout_ms = 10_000;
     let mut slowest = Duration::ZERO;
-    for delay_ms in (0..120).step_by(6) {
+    // On a busy machine, only the long delays let a node register.
+    for delay_ms in (0..120).step_by(6).chain([500, 3_000]) {
         let mut n1 = start(&long, "n1", "h:1");
         n1.listen(Duration::from_millis(delay_ms)).await;
         let stopped_at = std::time::Instant::now();
@@ -197,11 +198,8 @@ async fn who_stops_at_any_moment_leaves_nothing_behind() {
     }
     tokio::time::sleep(Duration::from_millis(500)).await;
     let client = Client::connect(&server.address()).await.unwrap();
-    match client.list_children("/peer-ring/nodes").await {
-        // On a busy machine, each may stop before it has made the path.
-        Err(zookeeper_client::Error::NoNode) => {}
-        left => assert_eq!(left.unwrap(), [""; 0]),
-    }
+    let left = client.list_children("/peer-ring/nodes").await.unwrap();
+    assert_eq!(left, [""; 0]);
     assert!(slowest < Duration::from_secs(2), "{slowest:?}");
     // Nor does it take long when ZooKeeper hangs.
     let mut n1 = start(&long, "n1", "h:1");
