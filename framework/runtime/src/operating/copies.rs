@@ -9,7 +9,7 @@ pub(crate) struct Copies {
     pub partitions: u64,
     /// The copies on members that it does not reach.
     pub missing: u64,
-    /// The partitions of whose owners, or future owners during a move, it reaches half at most.
+    /// The partitions for which it reaches no majority of the owners, or of the future owners in a move.
     pub without_majority: u64,
 }
 

@@ -37,8 +37,8 @@ pub(super) fn decode(lua: &Lua, text: &[u8], budget: &Budget) -> mlua::Result<Va
     Err(Error::runtime(format_args!("cjson.decode: {why}")))
 }
 
-/// Whether Redis may accept a text that is not JSON. It takes any bytes in a string and any number that C reads,
-/// and it ends at a zero byte.
+/// Whether Redis may accept this text, which is not JSON. Redis takes any bytes in a string and any number that C
+/// reads, and it stops reading at a zero byte.
 fn redis_may_decode(text: &[u8], why: &str) -> bool {
     let has =
         |word: &str| text.windows(word.len()).any(|it| it.eq_ignore_ascii_case(word.as_bytes()));
