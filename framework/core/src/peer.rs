@@ -283,7 +283,7 @@ pub struct Summarized {
 
 /// What the receiver of a page learns besides its records: which of its own are obsolete, and what
 /// the sender has accepted.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PageMarks {
     /// The sender's watermarks.
     pub marks: Watermarks,
@@ -294,6 +294,9 @@ pub struct PageMarks {
     pub registers: Vec<(u8, Snapshot)>,
     /// The sender's [checked fence](crate::replica::Provenance::checked_fence).
     pub checked_fence: Watermark,
+    /// Whether the sender has [lapsed](crate::ring::Ring::is_lapsed), and so is no source. The page then has only a fence,
+    /// below which the sender has all deletes.
+    pub has_lapsed: bool,
 }
 
 /// The response to a [`Request`].

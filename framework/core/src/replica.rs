@@ -274,15 +274,11 @@ impl ReplicaStore {
             Request::Fetch { keys, .. } => {
                 self.unless_recovering(Response::Fetched { records: self.fetch(keys)? })
             }
-            // A recovering source would pass for one that has lost its records.
-            Request::Copy { node, .. } if self.place.retains() => {
-                if let (Origin::Peer(peer), Some(node)) = (from, *node) {
-                    out.push(Out::PeerIsRecovering { peer, node });
-                }
-                return Err(Refusal::NotReady.into());
-            }
             Request::Copy { after, until, digest, node, .. } => {
-                let copied = self.copy(after.as_deref(), until.clone(), *digest)?;
+                let copied = match self.place.retains() {
+                    true => self.lapsed_page(),
+                    false => self.copy(after.as_deref(), until.clone(), *digest)?,
+                };
                 if let (Origin::Peer(peer), Some(node)) = (from, *node) {
                     out.push(Out::PeerIsRecovering { peer, node });
                 }
@@ -364,7 +360,9 @@ impl ReplicaStore {
         let (marks, checked_fence) = (self.page_marks(), self.checked_fence_to_copy());
         let has_more =
             marks != Watermarks::NONE || !registers.is_empty() || checked_fence != Watermark::NONE;
-        let marks = has_more.then(|| PageMarks { marks, is_same, registers, checked_fence }.into());
+        let marks = has_more.then(|| {
+            PageMarks { marks, is_same, registers, checked_fence, has_lapsed: false }.into()
+        });
         if upto.is_none() && self.place.goes() && crate::planted!("deleted-before-the-ack") {
             self.clear();
         }

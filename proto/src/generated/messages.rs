@@ -424,6 +424,9 @@ pub struct Copied {
     pub checked_epoch: u64,
     #[prost(fixed64, tag = "9")]
     pub checked_stamp: u64,
+    /// From protocol 7 on: the sender has lapsed, and is no source. It has all deletes below the fence in its watermarks.
+    #[prost(bool, tag = "10")]
+    pub has_lapsed: bool,
 }
 /// To Compare.
 #[derive(Clone, PartialEq, ::prost::Message)]

@@ -33,6 +33,7 @@ impl From<Response> for WireBody {
                 Self::Fetched(wire::Fetched { records: into_entries(records) })
             }
             Response::Copied { records, upto, is_recovering, marks } => {
+                let has_lapsed = marks.as_ref().is_some_and(|it| it.has_lapsed);
                 let (watermarks, is_same, registers, checked) = marks
                     .map(|it| (it.marks.encode(), it.is_same, it.registers, it.checked_fence))
                     .unwrap_or_default();
@@ -45,6 +46,7 @@ impl From<Response> for WireBody {
                     registers: registers.into_iter().map(into_register).collect(),
                     checked_epoch: checked.epoch.0,
                     checked_stamp: checked.stamp.0,
+                    has_lapsed,
                 })
             }
             Response::Compared { is_same } => {
@@ -102,12 +104,13 @@ impl TryFrom<wire::Copied> for Response {
     #[inline]
     fn try_from(copied: wire::Copied) -> Result<Self, WireError> {
         let checked_fence = from_fence(copied.checked_epoch, copied.checked_stamp)?;
+        let has_lapsed = copied.has_lapsed;
         let wire::Copied { records, upto, is_recovering, watermarks, is_same, registers, .. } =
             copied;
         let registers = registers.into_iter().map(from_register).collect::<Result<_, _>>()?;
         let marks = (!watermarks.is_empty()).then(|| pull::watermarks(&watermarks)).transpose()?;
-        let marks =
-            marks.map(|marks| PageMarks { marks, is_same, registers, checked_fence }.into());
+        let marks = marks
+            .map(|marks| PageMarks { marks, is_same, registers, checked_fence, has_lapsed }.into());
         Ok(Self::Copied { records: from_entries(records), upto, is_recovering, marks })
     }
 }

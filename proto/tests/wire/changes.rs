@@ -14,7 +14,7 @@ use peer_ring_core::hlc::Stamp;
 use peer_ring_core::id::{AppId, Epoch, NamespaceId, NodeId, PartitionId};
 use peer_ring_core::peer::{Body, Message, PageMarks, Request, Response};
 use peer_ring_core::record::Version;
-use peer_ring_core::replica::{Watermark, Watermarks};
+use peer_ring_core::replica::Watermark;
 use peer_ring_core::ring::{Parts, Ring};
 use peer_ring_proto::{WireLimits, WireVersion, decode, encode};
 
@@ -65,12 +65,7 @@ pub fn since_version_4() -> Vec<Sample> {
     }
     let probe = Version { stamp: Stamp::PROBE, ..Version::NONE };
     let read_vote = ReadVote { slot: SLOT.next(), horizon: SLOT, is_undecided: true };
-    let marks = PageMarks {
-        registers: vec![(3, snapshot())],
-        marks: Watermarks::NONE,
-        is_same: false,
-        checked_fence: Watermark::NONE,
-    };
+    let marks = PageMarks { registers: vec![(3, snapshot())], ..PageMarks::default() };
     let page = Response::Copied {
         records: Vec::new(),
         upto: None,

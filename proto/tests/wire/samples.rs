@@ -217,10 +217,7 @@ pub fn since_version_3() -> Vec<Sample> {
         response(Response::Summarized(Summarized { summary, marks, is_settled: false }.into()))
     };
     let keys = entries().into_iter().map(|entry| (entry.key, entry.record.freshness));
-    let page_marks = Some(
-        PageMarks { marks, is_same: true, registers: Vec::new(), checked_fence: Watermark::NONE }
-            .into(),
-    );
+    let page_marks = Some(PageMarks { marks, is_same: true, ..PageMarks::default() }.into());
     vec![
         ("pull", request(Request::Summarize(pull.into()))),
         ("same_branch", summarized(Summary::Same)),

@@ -180,15 +180,16 @@ fn what_the_feature_level_adds_keeps_its_bytes_and_shuts_out_older_nodes() {
     let request =
         Request::Apply { partition, records: Vec::new(), as_primary: false, is_write: true };
     let checked_fence = Watermark { epoch: Epoch(2), stamp: Stamp(19) };
-    let marks =
-        PageMarks { marks: Watermarks::NONE, is_same: false, registers: Vec::new(), checked_fence };
-    let response = Response::Copied {
-        records: Vec::new(),
-        upto: None,
-        is_recovering: false,
-        marks: Some(marks.into()),
+    let page = |marks: PageMarks| {
+        let marks = Some(marks.into());
+        let response =
+            Response::Copied { records: Vec::new(), upto: None, is_recovering: false, marks };
+        word(Body::Response { id, response })
     };
-    let [write, page] = [Body::Request { id, request }, Body::Response { id, response }].map(word);
+    let marks = Watermarks { fence: checked_fence, ..Watermarks::NONE };
+    let lapsed_page = page(PageMarks { marks, has_lapsed: true, ..PageMarks::default() });
+    let page = page(PageMarks { checked_fence, ..PageMarks::default() });
+    let write = word(Body::Request { id, request });
     let samples = [
         ("testimony", encode(&testimony, WireVersion::V6)),
         ("kept", kept::encode(who, &state)),
@@ -201,6 +202,7 @@ fn what_the_feature_level_adds_keeps_its_bytes_and_shuts_out_older_nodes() {
         ("led-write", encode(&write, WireVersion::V6)),
         ("checked-fence", encode(&page, WireVersion::V6)),
         ("unagreed", kept::encode(who, &unagreed)),
+        ("lapsed-page", encode(&lapsed_page, WireVersion::V6)),
     ];
     let golden = crate::golden::file("level", &samples);
     assert_eq!(golden, samples.map(|(word, bytes)| (word.to_owned(), bytes)));
@@ -215,4 +217,5 @@ fn what_the_feature_level_adds_keeps_its_bytes_and_shuts_out_older_nodes() {
     assert_eq!(decode(golden[8].1.clone(), &WireLimits::default()), Ok(write));
     assert_eq!(decode(golden[9].1.clone(), &WireLimits::default()), Ok(page));
     assert_eq!(kept::decode(golden[10].1.clone()), Ok((who, unagreed)));
+    assert_eq!(decode(golden[11].1.clone(), &WireLimits::default()), Ok(lapsed_page));
 }

@@ -23,7 +23,8 @@
 //!   than a majority quorum tolerates. Even then, surviving data is not discarded: the replica waits a
 //!   while for an owner that has not responded yet.
 //!
-//! A replica that has only [lapsed](Ring::is_lapsed) has lost nothing, and copies one owner.
+//! A replica that has only [lapsed](Ring::is_lapsed) has lost nothing, and copies one owner. It copies none if N - M
+//! others have lapsed too, and have no later deletes.
 //!
 //! Where [changes](crate::change) are persisted, it waits for that owner until it responds, or until an operator
 //! removes it. The owner may return with batches that the others have lost.
@@ -105,6 +106,7 @@ struct PageResult {
     /// The page's last key; `None` at the end of the owner's data.
     upto: Option<Bytes>,
     is_recovering: bool,
+    has_lapsed: bool,
 }
 
 impl IncomingHandoff {
@@ -278,6 +280,9 @@ impl IncomingHandoff {
         if !is_urgent {
             self.pages.gate.pass(now.tick);
         }
+        if let Some(at) = work.stalls_at().filter(|_| work.is_awaited()) {
+            self.pages.retry_by(at);
+        }
         let node = work.is_recovering().then_some(self.node);
         let wanted = TransferRequest::Copy { after: after.clone(), node };
         let id = self.pages.send(now.tick, Page::new(partition, from, after));
@@ -323,8 +328,10 @@ impl IncomingHandoff {
                 span if span >= self.timeout => Waited::Enough,
                 _ => Waited::Little,
             };
-            if work.is_stalled(now.tick, RETRY_PAUSE) {
-                self.queue(partition);
+            match work.stalls_at().filter(|at| *at > now.tick) {
+                Some(at) if work.is_awaited() => self.pages.retry_by(at),
+                Some(_) => {}
+                None => self.queue(partition),
             }
             self.fulfil(partition, waited, out);
         }

@@ -37,7 +37,8 @@ impl ReplicaStore {
         Some((ring.register(REPLICAS_MAX), Snapshot::default()))
     }
 
-    /// Merges a page of an incoming handoff. Returns the number of new records.
+    /// Merges a page of an incoming handoff. Returns the number of new records. The later deletes of a lapsed source
+    /// count as one.
     pub(super) fn merge_page(
         &mut self,
         now: Now,
@@ -46,6 +47,9 @@ impl ReplicaStore {
         out: &mut Outbox<Out>,
     ) -> Result<usize, Refusal> {
         if let Some(theirs) = &source.marks {
+            if theirs.has_lapsed {
+                return Ok((theirs.marks.fence > self.provenance().deleted_below).into());
+            }
             self.raise_checked_fence(theirs.checked_fence);
         }
         if let Some(theirs) = &source.marks

@@ -11,17 +11,20 @@
 //!    nothing that it acknowledged, so one source will do. Any majority of the owners can therefore still serve.
 //!
 //! A recovery that one node imposes may not know of the ring in step 1. So it lists all members that such a ring may have.
+//! That may leave a partition without a source. But each collection had a majority of the owners. So if too few owners
+//! remain besides some lapsed ones, the one of these with the latest deletes has missed none, and needs no source.
 //!
 //! The member may have the only copy of any other record. For those the watermarks [lag](super::Lag): they stay where all
 //! owners left them, until a collection of a later layout has had all owners again.
 
 use crate::actor::{Now, Outbox};
 use crate::id::{Epoch, Seat};
+use crate::peer::{PageMarks, Response};
 use crate::quorum::REPLICAS_MAX;
 use crate::record::Freshness;
 use crate::replica::{Out, ReplicaStore};
 use crate::ring::UNDEFINED;
-use crate::watermarks::Watermark;
+use crate::watermarks::{Watermark, Watermarks};
 
 impl ReplicaStore {
     /// Whether it is an owner whose watermarks hold further for agreed records than for others.
@@ -49,6 +52,13 @@ impl ReplicaStore {
     pub(super) fn is_collected(&self, key: &[u8], tombstone: Freshness) -> bool {
         let collected = self.collector.marks.collected;
         collected.covers(tombstone) && self.limit(key, collected).covers(tombstone)
+    }
+
+    /// Its answer to a page request until it has compared its records. It must not pass for one that has lost them.
+    pub(super) fn lapsed_page(&self) -> Response {
+        let marks = Watermarks { fence: self.provenance().deleted_below, ..Watermarks::NONE };
+        let marks = Some(PageMarks { marks, has_lapsed: true, ..PageMarks::default() }.into());
+        Response::Copied { records: Vec::new(), upto: None, is_recovering: false, marks }
     }
 
     /// Whether every write under `key` is agreed by a majority of all owners.

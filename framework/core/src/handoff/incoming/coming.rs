@@ -9,7 +9,7 @@ use crate::entry::Entry;
 use crate::handoff::incoming::work::{Scan, Source, Waited};
 use crate::handoff::incoming::{IncomingHandoff, Out, PageResult};
 use crate::handoff::transfer::{Page, RETRY_PAUSE, Waits, rest_after};
-use crate::id::{RequestId, Seat};
+use crate::id::{PartitionId, RequestId, Seat};
 use crate::peer::Response;
 use crate::rare::{Mark, reached, switched_on};
 use crate::replica::PageSource;
@@ -82,8 +82,9 @@ impl IncomingHandoff {
             return;
         };
         let partition = page.partition;
-        page.known =
-            Some(PageResult { upto: source.upto.clone(), is_recovering: source.is_recovering });
+        let (upto, is_recovering) = (source.upto.clone(), source.is_recovering);
+        let has_lapsed = source.marks.as_ref().is_some_and(|it| it.has_lapsed);
+        page.known = Some(PageResult { upto, is_recovering, has_lapsed });
         if records.is_empty() {
             self.counters.pages_same += 1;
             return match source.marks {
@@ -110,11 +111,17 @@ impl IncomingHandoff {
         else {
             return;
         };
-        let PageResult { upto, is_recovering } = came;
+        let PageResult { upto, is_recovering, has_lapsed } = came;
         let Some(work) = self.works.get_mut(&partition) else {
             return;
         };
         work.end_page(from);
+        if has_lapsed {
+            work.note_lapsed(from, news > 0);
+            self.fulfil(partition, Waited::Little, out);
+            let waits = Some(Waits::Recovering(from));
+            return self.back_off(now, (partition, from), Duration::ZERO, waits, out);
+        }
         if work.salvage(from, &after, is_recovering.then_some(&upto)) {
             self.fulfil(partition, Waited::Little, out);
             return self.go_on(now, partition, Some(from), out);
@@ -167,9 +174,19 @@ impl IncomingHandoff {
         waits: Option<Waits>,
         out: &mut Outbox<Out>,
     ) {
-        let Some(Page { partition, peer: from, .. }) = self.pages.take(id) else {
-            return;
-        };
+        if let Some(Page { partition, peer, .. }) = self.pages.take(id) {
+            self.back_off(now, (partition, peer), at_least, waits, out);
+        }
+    }
+
+    fn back_off(
+        &mut self,
+        now: Now,
+        (partition, from): (PartitionId, Seat),
+        at_least: Duration,
+        waits: Option<Waits>,
+        out: &mut Outbox<Out>,
+    ) {
         if let Some(work) = self.works.get_mut(&partition) {
             work.waits = waits.or(work.waits);
             if let Some(until) = work.rest(now.tick, from, at_least) {

@@ -1,6 +1,7 @@
 mod bounds;
 mod counts;
 mod joining;
+mod lapses;
 
 use std::sync::Arc;
 
@@ -393,6 +394,17 @@ fn an_owner_that_promises_more_and_has_nothing_new_is_not_asked_for_ever() {
     world.answer(2, vec![entry("k", 1, 10)], true, false);
     assert_eq!(world.take_asked(2), None);
     assert!(!world.has_caught_up());
+}
+
+#[test]
+fn a_copy_that_commands_wait_for_soon_turns_to_another_owner() {
+    let ring = sample::ring_with(1, 3, &["a", "b", "c"]);
+    let mut world = World::at(ring.preference(PartitionId(0))[0], ring, &[], Settings::default());
+    world.want(Wants { lead: ReplicaCounts::only(3), has_caught_up: true, ..Wants::default() });
+    assert_eq!(world.asked.len(), 1);
+    assert_eq!(world.copying.deadline(), Some(world.now.tick + work::AWAITED_PAUSE));
+    world.pass(work::AWAITED_PAUSE);
+    assert_eq!(world.asked.len(), 2);
 }
 
 #[test]

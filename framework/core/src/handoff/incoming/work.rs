@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::actor::Instant;
-use crate::handoff::transfer::{Asking, Kind, Transfer, TransferBudget, Waits};
+use crate::handoff::transfer::{Asking, Kind, RETRY_PAUSE, Transfer, TransferBudget, Waits};
 use crate::id::{Epoch, NodeId, PartitionId, Seat};
 use crate::quorum::REPLICAS_MAX;
 use crate::rare::{Mark, reached};
@@ -13,6 +13,9 @@ use crate::reconfiguration::node_status::Stranded;
 use crate::replica::{Generation, Wants};
 use crate::replica_counts::ReplicaCounts;
 use crate::ring::Ring;
+
+/// How long commands wait for one owner's page. A proposer must have its copy before they are handed to a rival.
+pub(super) const AWAITED_PAUSE: Duration = Duration::from_millis(40);
 
 /// How long the replica has waited for owners that have not responded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -64,6 +67,8 @@ struct Other {
     salvage: Salvage,
     /// Whether it was recovering at some time since this replica was, before it was copied.
     was_recovering: bool,
+    /// Whether it has lapsed, and has no later deletes than this replica.
+    is_lapsed_behind: bool,
     /// The last node on that seat whose own request reported that it is recovering.
     heard_recovering: Option<NodeId>,
     asking: Asking,
@@ -149,7 +154,7 @@ impl Work {
     pub fn forget_copies(&mut self) {
         for other in &mut self.others {
             (other.source, other.asking) = (Source::Unknown, Asking::new());
-            other.salvage = Salvage::After(None);
+            (other.salvage, other.is_lapsed_behind) = (Salvage::After(None), false);
         }
     }
 
@@ -180,7 +185,7 @@ impl Work {
     }
 
     /// Whether commands sent to the replica are waiting for this copy.
-    fn is_awaited(&self) -> bool {
+    pub fn is_awaited(&self) -> bool {
         !self.wants.lead.is_none() || !self.wants.count.is_none()
     }
 
@@ -339,10 +344,10 @@ impl Work {
             && self.lost_among(self.owners) > self.owners / 2
     }
 
-    /// Whether no page request in flight is younger than `span`.
-    pub fn is_stalled(&self, now: Instant, span: Duration) -> bool {
-        let asked = self.others.iter().filter_map(|it| it.asking.asked_at());
-        asked.into_iter().all(|at| now.since(at) >= span)
+    /// When all page requests in flight are so old that another owner is asked too.
+    pub fn stalls_at(&self) -> Option<Instant> {
+        let asked_at = self.others.iter().filter_map(|it| it.asking.asked_at()).max()?;
+        Some(asked_at + if self.is_awaited() { AWAITED_PAUSE } else { RETRY_PAUSE })
     }
 
     /// The state of `owner` as a source; `None` if it is not an owner.
@@ -370,6 +375,13 @@ impl Work {
             known.was_recovering |= source == Source::Recovering;
             known.asking.was_of_use();
             known.source = source;
+        }
+    }
+
+    /// Records that `owner` has lapsed, and whether it `has_later_deletes` than this replica.
+    pub fn note_lapsed(&mut self, owner: Seat, has_later_deletes: bool) {
+        if let Some(other) = self.other(owner) {
+            other.is_lapsed_behind = !has_later_deletes;
         }
     }
 
@@ -408,7 +420,13 @@ impl Work {
     fn recovered(&self, waited: Waited) -> ReplicaCounts {
         if self.has_lapsed() {
             let has_source = self.others.iter().any(|it| it.source == Source::Copied);
-            return if has_source { self.wants.retained } else { ReplicaCounts::NONE };
+            let behind = self.others.iter().filter(|it| it.is_lapsed_behind).count();
+            let has_missed_none = behind > 0 && self.owners - (1 + behind) <= self.owners / 2;
+            return if has_source || has_missed_none {
+                self.wants.retained
+            } else {
+                ReplicaCounts::NONE
+            };
         }
         let place = self.place.unwrap_or_default();
         ReplicaCounts::such_that(|count| {
@@ -514,6 +532,7 @@ impl Other {
             source: Source::Unknown,
             salvage: Salvage::After(None),
             was_recovering: known.is_some_and(|it| it.was_recovering) && !was_trusted,
+            is_lapsed_behind: false,
             heard_recovering: known.and_then(|it| it.heard_recovering),
             asking: Asking::new(),
         }

@@ -11,15 +11,7 @@ impl World {
         marks: Watermarks,
         is_recovering: bool,
     ) -> Vec<Out> {
-        let marks = Some(
-            PageMarks {
-                marks,
-                is_same: false,
-                registers: Vec::new(),
-                checked_fence: Watermark::NONE,
-            }
-            .into(),
-        );
+        let marks = Some(PageMarks { marks, ..PageMarks::default() }.into());
         let source = PageSource { is_recovering, marks, ..PageSource::default() };
         self.tell(In::Merge { id: ID, records, source })
     }
@@ -248,6 +240,7 @@ fn an_heir_that_has_removed_tombstones_in_a_recovery_takes_no_deleted_key_back()
         is_same: true,
         registers: Vec::new(),
         checked_fence: Watermark::NONE,
+        has_lapsed: false,
     };
     let source = PageSource { marks: Some(marks.into()), ..PageSource::default() };
     later.tell(In::Merge { id: ID, records: Vec::new(), source });
@@ -425,4 +418,33 @@ fn after_an_owner_has_lapsed_a_collection_awaits_a_slot_of_the_new_layout() {
     let request = Request::Change(ChangeRequest { partition: PartitionId(0), n: 3, step });
     world.tell(In::Request { from: world.peer(), id: ID, epoch: world.since(), request });
     assert!(!awaits(&world));
+}
+
+#[test]
+fn a_lapsed_owner_shows_only_its_own_deletes_and_takes_nothing_from_another() {
+    let mut world = World::agreed();
+    world.store.set_marks(world.now, collected(20), &mut Outbox::new());
+    world.ring = world.ring.lapse(Wall(5), &[world.store.seat]).into();
+    world.tell(In::Ring(world.ring.clone()));
+    world.copy_nothing(past(40), false);
+    let (partition, after, until) = (PartitionId(0), None, None);
+    let page = world.asked(Request::Copy { partition, after, until, digest: 0, node: None });
+    let lapsed = |stamp| {
+        let marks = Watermarks { fence: past(stamp), ..Watermarks::NONE };
+        Some(Box::new(PageMarks { marks, has_lapsed: true, ..PageMarks::default() }))
+    };
+    let records = Vec::new();
+    assert_eq!(
+        page,
+        Response::Copied { records, upto: None, is_recovering: false, marks: lapsed(20) }
+    );
+    for (stamp, wanted) in [(10, 0), (20, 0), (30, 1), (50, 1)] {
+        let source = PageSource { marks: lapsed(stamp), ..PageSource::default() };
+        let out = world.tell(In::Merge { id: ID, records: Vec::new(), source });
+        assert!(
+            matches!(out[..], [Out::Merged { news, .. }] if news == wanted),
+            "{stamp}: {out:?}"
+        );
+    }
+    assert_eq!(world.store.watermarks().fence, past(40));
 }
