@@ -31,6 +31,8 @@ pub struct Change {
     pub late: Option<Late>,
     /// Whether it has run, and only the late owner may still have its reply.
     pub has_run: bool,
+    /// The owner that has announced a large reply. Its answer to a copy of the change overtakes that.
+    pub replying: Option<Seat>,
 }
 
 /// The first owner that was given up as late.
@@ -62,6 +64,7 @@ impl From<Relayed> for Change {
             purpose: Purpose::Command,
             late: None,
             has_run: false,
+            replying: None,
         }
     }
 }
@@ -278,7 +281,7 @@ impl Coordinator {
                 Verdict::WaitAs(id)
             }
             Outcome::Decided { reply, .. } | Outcome::Replied(reply) => Verdict::End(Ok(reply)),
-            Outcome::Unknown if self.awaits_late_reply(now, &mut op) => Verdict::Wait,
+            Outcome::Unknown if self.awaits_late_reply(now, &mut op, out) => Verdict::Wait,
             Outcome::Unknown => {
                 Verdict::End(Err(Failure::TimedOut { acked, wanted, may_have_happened: true }))
             }

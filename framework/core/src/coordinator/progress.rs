@@ -89,7 +89,7 @@ impl Coordinator {
             Stage::Replicate(_) => owner::replicate_answer(&mut op, index, &response),
             Stage::Forward(_) => self.forward_answer(now, &mut op, index, id, response, out),
             Stage::Relay(_) | Stage::Propose | Stage::Parked(_) => {
-                self.relay_answer(now, &mut op, index, response)
+                self.relay_answer(now, &mut op, index, response, out)
             }
             Stage::ExecuteAndReplicate => Verdict::Wait,
         };

@@ -232,8 +232,13 @@ impl Coordinator {
     }
 
     /// Goes back to the late owner, if any, after another has found that the change has run. A long
-    /// reply is in no receipt.
-    pub(super) fn awaits_late_reply(&mut self, now: Now, op: &mut Op) -> bool {
+    /// reply is in no receipt. That owner is asked again, so it reports a reply that it no longer has.
+    pub(super) fn awaits_late_reply(
+        &mut self,
+        now: Now,
+        op: &mut Op,
+        out: &mut Outbox<Out>,
+    ) -> bool {
         let late = op.change.filter(|change| !change.has_run).and_then(|change| change.late);
         let Some((Some(to), id)) = late.map(|it| (op.index_of(it.seat), it.id)) else {
             return false;
@@ -244,6 +249,10 @@ impl Coordinator {
             Relay { to, patience: self.hedge_after_max(op, TAKEOVER_ROUND_TRIPS), again: None };
         op.enter(Stage::Relay(relay));
         op.goes_on_at = Some(now.tick + relay.patience);
+        if (op.command.len() as u64) < BULKY_BYTES {
+            let detours = if to == op.primary { Relayed::DETOURS_MAX } else { 1 };
+            self.relay_again(now, id, op, (relay, detours), out);
+        }
         true
     }
 
@@ -383,6 +392,7 @@ impl Coordinator {
         op: &mut Op,
         index: u8,
         response: Response,
+        out: &mut Outbox<Out>,
     ) -> Verdict {
         if matches!(&response, Response::Forwarded(Err(it)) if !it.may_have_happened()) {
             op.count_late_requests(index, -1);
@@ -411,8 +421,10 @@ impl Coordinator {
             _ => return Verdict::Wait,
         };
         op.is_maybe_written |= failure.may_have_happened();
+        let is_replying = op.change.is_some_and(|it| it.replying == Some(op.seat(index)));
         match failure {
-            Failure::TimedOut { .. } if self.awaits_late_reply(now, op) => Verdict::Wait,
+            Failure::TimedOut { .. } if is_replying => Verdict::Wait,
+            Failure::TimedOut { .. } if self.awaits_late_reply(now, op, out) => Verdict::Wait,
             // An older wire version carries a change as a command of no app.
             Failure::UnknownApp { app: 0 } => Verdict::Pass(index, Some(Failure::OldWire)),
             Failure::WrongEpoch { .. } if !op.is_relayed() => Verdict::Park(Again::Start, failure),

@@ -40,6 +40,7 @@ impl Coordinator {
         let Some((op, hedge_after)) = self.ops.get_mut(&id).zip(hedge_after) else {
             return;
         };
+        op.change.iter_mut().for_each(|change| change.replying = Some(from));
         if !op.index_of(from).is_some_and(|index| op.waits_for(index)) {
             return;
         }

@@ -85,6 +85,27 @@ fn a_denial_of_the_late_owner_says_nothing_of_a_later_request_to_it() {
     assert_eq!(world.reply(), Some(&not_met(1, true)));
 }
 
+/// The answer of an owner that finds a receipt without the reply.
+const HAS_RUN: Failure = Failure::TimedOut { acked: 0, wanted: 2, may_have_happened: true };
+
+#[test]
+fn a_late_owner_is_asked_for_a_reply_that_another_lacks() {
+    let mut world = World::with_late_primary();
+    world.answer(1, Response::Forwarded(Err(HAS_RUN)));
+    assert_eq!((world.asked(), world.reply()), (vec![0, 1, 0], None));
+    world.answer(0, Response::Forwarded(Err(HAS_RUN)));
+    assert_eq!(world.reply(), Some(&Err(HAS_RUN)));
+}
+
+#[test]
+fn a_large_reply_is_awaited_although_the_answer_to_a_copy_overtakes_it() {
+    let mut world = World::with_late_primary();
+    world.answer(0, Response::Alive { wall: None, tick: None, held_up_ms: 0 });
+    [1, 0].into_iter().for_each(|index| world.answer(index, Response::Forwarded(Err(HAS_RUN))));
+    world.answer(0, Response::Forwarded(Ok(encode(&Some(7_u64)))));
+    assert_eq!(world.reply(), Some(&Ok(Some(7))));
+}
+
 #[test]
 fn a_slow_disk_at_most_doubles_the_wait_for_the_primary() {
     for (write_ms, wait_ms) in [(4, 125), (10, 175), (900, 250)] {
