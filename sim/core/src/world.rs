@@ -55,11 +55,11 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use peer_ring_core::actor::{Actor, Now, Outbox};
-use peer_ring_core::app::Apps;
+use peer_ring_core::app::{Apps, Kind};
 use peer_ring_core::coordinator::Ask;
 use peer_ring_core::failure::Failure;
-use peer_ring_core::id::{ActorId, CallerId, Epoch, PartitionId, Seat};
-use peer_ring_core::key::Partitions;
+use peer_ring_core::id::{ActorId, CallerId, Epoch, NamespaceId, PartitionId, Seat};
+use peer_ring_core::key::{Key, Partitions};
 use peer_ring_core::peer::{Body, Lane};
 use peer_ring_core::replica::Watermark;
 use peer_ring_core::wiring::{ControlIn, ControlOut, ShardIn, ShardOut, actor_of, shard_of};
@@ -154,7 +154,11 @@ pub struct World {
     was_asked: bool,
     /// Whether one of them was a change outside all namespaces.
     was_asked_to_change: bool,
+    /// The namespace of each key for which a command was asked of the primary.
+    asked_of_primary: BTreeMap<Key, NamespaceId>,
     orders: Orders,
+    /// The nodes that were back before the operator could declare them lost.
+    found_back: BTreeSet<NodeIndex>,
     /// The unnecessary messages recorded while listening.
     talk: IdleTraffic,
     /// How many requests were refused.
@@ -236,6 +240,8 @@ impl World {
             last_read: None,
             was_asked: false,
             was_asked_to_change: false,
+            asked_of_primary: BTreeMap::new(),
+            found_back: BTreeSet::new(),
             orders: Orders::default(),
             talk: IdleTraffic::default(),
             refusals: 0,
@@ -389,8 +395,11 @@ impl World {
         }
         self.count([10, node.0.into(), caller.0], &[], format_args!("{node} is to be asked"));
         self.was_asked = true;
-        self.was_asked_to_change |=
-            ask.plan.kind == peer_ring_core::app::Kind::Change && ask.namespace.is_none();
+        self.was_asked_to_change |= ask.plan.kind == Kind::Change && ask.namespace.is_none();
+        if let (Kind::Primary, Some(app)) = (ask.plan.kind, self.apps.get(ask.app)) {
+            let namespace = ask.namespace.unwrap_or_else(|| NamespaceId::of(app.name()));
+            self.asked_of_primary.insert(ask.key, namespace);
+        }
         if !ask.plan.writes() {
             self.last_read = Some(ask.clone());
         }

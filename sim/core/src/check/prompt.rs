@@ -15,7 +15,7 @@
 //! them may be silent; the others must also be available to each other.
 //!
 //! Where there are changes, a majority of the owners must be available to each other, and to the node
-//! that took the call.
+//! that took the call. A command run by the primary is a change only in an agreed namespace.
 
 use std::time::Duration;
 
@@ -151,7 +151,7 @@ fn has_quorum(world: &World, ended: &EndedCommand<'_>) -> bool {
         && (world.was_superseded(*node, *invoked) || world.handed_on_untimed(*node, *invoked));
     // A write that takes effect only once goes to one owner.
     let is_with_one = is_with_one || matches!(plan.kind, Kind::Led | Kind::Clocked);
-    if world.has_changes() {
+    if world.has_changes() && !(plan.kind == Kind::Primary && world.needs_primary(*key)) {
         let is_near =
             |it: &&NodeIndex| world.was_there(**it, since) && world.were_linked(*node, **it, since);
         let near: Vec<_> = owners.iter().filter(is_near).collect();

@@ -86,7 +86,8 @@ impl FaultEffect for Recover {
         for node in &self.lost {
             // No operator could declare it lost once it is back. With a survivor that has not heard, it would serve on.
             let is_early = world.is_member(*node) || !world.do_all_know_generations();
-            if world.allows_losses() && !world.is_up(*node) && is_early {
+            let is_lost = !world.is_up(*node) && !world.was_found_back(*node);
+            if world.allows_losses() && is_lost && is_early {
                 world.wipe(*node);
             }
             world.start(*node);

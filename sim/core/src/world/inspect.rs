@@ -104,6 +104,12 @@ impl World {
         self.was_asked_to_change || self.ring().is_some_and(|ring| !ring.agreed().is_empty())
     }
 
+    /// Whether a command for the primary of `key` runs there alone. In an agreed namespace it is a change.
+    pub(crate) fn needs_primary(&self, key: Key) -> bool {
+        let asked = self.asked_of_primary.get(&key).zip(self.ring());
+        asked.is_some_and(|(namespace, ring)| !ring.is_agreed(*namespace))
+    }
+
     /// When a node last learned of a new ring.
     #[must_use]
     pub fn ring_seen_at(&self) -> Time {

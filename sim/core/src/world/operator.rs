@@ -33,7 +33,13 @@ impl World {
     /// Makes an operator order `at`, or the next available node, to continue without the
     /// permanently `lost` nodes. The operator retries until those nodes are seen to be gone.
     pub fn go_on_without(&mut self, at: NodeIndex, lost: Vec<NodeIndex>) {
+        self.found_back.retain(|it| !lost.contains(it));
         self.order_later(GoOnWithout { at, lost, tries_left: TRIES_MAX, names_leavers: false });
+    }
+
+    /// Whether the operator found `node` back with its disk, and so has not declared it lost.
+    pub(crate) fn was_found_back(&self, node: NodeIndex) -> bool {
+        self.found_back.contains(&node)
     }
 
     fn order_later(&mut self, order: GoOnWithout) {
@@ -49,7 +55,8 @@ impl World {
             let member = self.ring().and_then(|ring| ring.member(self.nodes[node.at()].seat));
             self.is_up(*node) && member.is_some_and(|member| self.can_vote(member))
         };
-        order.lost.retain(|node| !is_back(node));
+        let back = Vec::from_iter(order.lost.extract_if(.., |node| is_back(node)));
+        self.found_back.extend(back);
         if order.lost.is_empty() {
             return;
         }
