@@ -34,6 +34,8 @@ fn scripts_get_the_replies_of_redis() {
         "return redis.status_reply('FINE')",
         "return redis.sha1hex('')",
         "return #redis.call('TIME')",
+        "local has = {} for name in pairs(cjson) do has[name] = true end return {has.encode, type(cjson), type(cjson.null)}",
+        "return {rawget(string, 'len')('ab'), type(next(math)), rawget({5}, 1), (next({6}))}",
         "return cjson.encode({1, 'a/\"b\"\\n', {x = true}, {}, 0.1, cjson.null})",
         "local it = cjson.decode('{\"a\": [1, 2.5, null, \"\\\\u00e4\"]}').a return {#it, it[3] == cjson.null, it[4]}",
         "return {string.match('user:17:x', '^(%a+):(%d+):(.*)$')}",
@@ -107,6 +109,10 @@ fn a_script_that_goes_too_far_gets_an_error_and_the_node_serves_on() {
         ("return (", "Error compiling"),
         ("left = 1", "readonly"),
         ("string.len = nil", "readonly"),
+        ("select(2, pairs(string)).len = nil", "readonly"),
+        ("for _ in pairs(nil) do end", "user_script:1: bad argument #1 to 'pairs'"),
+        ("return type()", "value expected"),
+        ("next(1) return 1", "user_script:1: bad argument #1 to 'next'"),
         ("return redis.call('GET', 'other')", "-CROSSSLOT"),
         ("return redis.call('SCAN', 0)", "not allowed"),
         ("return redis.call('GET', {})", "strings or integers"),
@@ -172,6 +178,7 @@ fn a_script_that_fails_for_what_only_redis_has_writes_nothing() {
         "cjson.encode_sparse_array(true)",
         "cmsgpack.unpack_one('a')",
         "string.gfind('a', 'a')",
+        "rawget(cjson, 'encode_sparse_array')(true)",
         "cjson.decode(string.char(34, 255, 34))",
         "cjson.decode(string.char(34, 9, 34))",
         "cjson.decode('[1e999]')",
@@ -202,6 +209,7 @@ fn a_script_keeps_what_it_wrote_before_an_error_of_its_own() {
         "cjson.decode('{bad')",
         "cmsgpack.unpack(string.char(145))",
         "string.nosuch('a')",
+        "pairs(cjson.null)",
     ] {
         assert!(eval(&mut client, "EVAL", &format!("{WRITES} {end}")).starts_with('-'), "{end}");
         assert_eq!(client.ask("DEL {t}a {t}b"), ":2", "{end}");

@@ -185,10 +185,15 @@ end
 
 -- The globals.
 
+-- The libraries, by the userdata that scripts get in their place.
+local libraries = {}
+
 local function read_only(library)
   local proxy = newproxy(true)
+  libraries[proxy] = library
   local meta = getmetatable(proxy)
   meta.__index, meta.__metatable = library, false
+  meta.__len = function() return 0 end
   meta.__newindex = function() error('Attempt to modify a readonly table', 2) end
   return proxy
 end
@@ -198,11 +203,30 @@ local function partial(library)
   return read_only(setmetatable(library, { __index = function() host.miss() end }))
 end
 
+-- The table for the first argument of the function `name`. Redis has more in each library.
+local function library_for(name, it)
+  if not libraries[it] then
+    error("bad argument #1 to '" .. name .. "' (table expected, got " .. type(it) .. ')', 3)
+  end
+  host.miss()
+  return libraries[it]
+end
+
+local function next_of(it, key)
+  return next(type(it) == 'table' and it or library_for('next', it), key)
+end
+
 local globals = {
   _VERSION = _VERSION, assert = assert, error = error, getmetatable = getmetatable,
-  ipairs = ipairs, next = next, pairs = pairs, rawequal = rawequal, rawget = rawget,
-  rawset = rawset, select = select, setmetatable = setmetatable, tonumber = tonumber,
-  tostring = tostring, type = type, unpack = unpack,
+  ipairs = ipairs, next = next_of, rawequal = rawequal, rawset = rawset, select = select,
+  setmetatable = setmetatable, tonumber = tonumber, tostring = tostring, unpack = unpack,
+  pairs = function(it)
+    if type(it) == 'table' then return next, it, nil end
+    library_for('pairs', it)
+    return next_of, it, nil
+  end,
+  rawget = function(it, ...) return rawget(type(it) == 'table' and it or library_for('rawget', it), ...) end,
+  type = function(...) return libraries[(...)] and 'table' or type(...) end,
   pcall = protected,
   xpcall = function(work, handler) return handled(handler, protected(work)) end,
   math = read_only(math), string = read_only(string), table = read_only(table),
