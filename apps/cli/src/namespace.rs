@@ -157,10 +157,14 @@ impl OrderArgs {
         let mut report: Option<NamespaceReport> =
             (!body.is_empty()).then(|| read(&body)).transpose()?;
         let (mut is_told, was_changing) = (false, report.as_ref().is_some_and(|it| it.is_changing));
+        let since = match was_changing && !self.no_wait {
+            true => Some(self.ring().await?.epoch),
+            false => None,
+        };
         // The last steps of a change come after its effect, and would hold up the next order.
         while !self.no_wait
             && (report.as_ref().is_some_and(|it| it.is_changing || it.is_dropped)
-                || was_changing && self.has_goal().await?)
+                || was_changing && self.ring().await?.goal.is_some())
         {
             if began.elapsed() > PATIENCE && !std::mem::replace(&mut is_told, true) {
                 complain(
@@ -170,7 +174,9 @@ impl OrderArgs {
             tokio::time::sleep(LOOK_EVERY).await;
             report = self.look().await?;
         }
-        if was_changing && !self.no_wait && self.is_given_up().await? {
+        if let Some(epoch) = since
+            && self.is_cancelled_since(epoch).await?
+        {
             return Err(anyhow!("the change of {name} was given up")).or_exit(Exit::Failed);
         }
         say(match report {
@@ -181,17 +187,14 @@ impl OrderArgs {
         Ok(())
     }
 
-    async fn has_goal(&self) -> Result<bool, CommandFailure> {
-        Ok(read::<RingReport>(&self.whom.whom.get("/v1/ring").await?)?.goal.is_some())
+    async fn ring(&self) -> Result<RingReport, CommandFailure> {
+        Ok(read(&self.whom.whom.get("/v1/ring").await?)?)
     }
 
-    /// Whether the last change of a namespace has ended with a cancel.
-    async fn is_given_up(&self) -> Result<bool, CommandFailure> {
-        let RingHistory { mut history } = read(&self.whom.whom.get("/v1/ring/history").await?)?;
-        history.sort_by_key(|ring| ring.epoch);
-        let reasons = history.iter().rev().map(|ring| ring.reason.as_str());
-        let mut since = reasons.take_while(|it| !matches!(*it, "reshaping" | "defined"));
-        Ok(since.any(|it| it == "cancelled"))
+    /// Whether the ring of `epoch`, or a later one, has cancelled a change.
+    async fn is_cancelled_since(&self, epoch: u64) -> Result<bool, CommandFailure> {
+        let RingHistory { history } = read(&self.whom.whom.get("/v1/ring/history").await?)?;
+        Ok(history.iter().any(|ring| ring.epoch >= epoch && ring.reason == "cancelled"))
     }
 
     /// The namespace; `None` if the node shows none.
