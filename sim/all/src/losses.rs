@@ -38,7 +38,9 @@ pub(crate) fn add(plan: &mut Plan<Product>, stream: &mut Stream) {
     }
     let lost = nodes.split_off(1 + stream.index(nodes.len().div_ceil(2)).min(nodes.len() - 1));
     if stream.below(2) == 0 && !lost.is_empty() {
-        let lasts = RECOVERED_WITHIN + millis(2_000, stream);
+        // In half of these runs, the lost are back with empty disks before the operator's order.
+        let span = millis(2_000, stream);
+        let lasts = if span < RECOVERED_WITHIN / 2 { span / 4 } else { RECOVERED_WITHIN + span };
         faults.push((at, lasts, Fault::Recover(Recover { lost, at: spared })));
     } else {
         cluster.records = Some(Durability::Written);
