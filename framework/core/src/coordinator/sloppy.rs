@@ -97,7 +97,8 @@ impl Coordinator {
         if expected.write_state() != WriteState::OutOfReach {
             return None;
         }
-        let (asked, wanted) = (op.replica_count(), op.quorums.wanted());
+        // While the partition moves, the larger quorum holds.
+        let (asked, wanted) = (op.replica_count(), op.quorums.lack(Replicas::default()));
         let lacking = wanted.saturating_sub(asked - expected.failed().count());
         let fallbacks = self.fallbacks(op, lacking);
         let count = asked + u8::try_from(fallbacks.len()).expect("no more than were lacking");
