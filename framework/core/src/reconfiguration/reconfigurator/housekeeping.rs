@@ -10,7 +10,7 @@ use crate::reconfiguration::policy::{self, Change, HeldBack, OrderRefused, Stuck
 use crate::reconfiguration::reconfigurator::{Reconfigurator, STATUS_PAUSE};
 use crate::ring::{Member, Ring, Tenure};
 
-/// How long a member with a data directory may be down before a new node takes its place. A restart takes less.
+/// How long a member that joins or has a data directory may be down before a new node takes its place. A restart takes less.
 const REPLACED_AFTER: Duration = Duration::from_secs(5);
 
 /// Whether a change that is due would do harm. Finding that out places all partitions, which is too slow for each input.
@@ -104,10 +104,10 @@ impl Reconfigurator {
         let down = self.down_since.keys().filter(|it| ring.member(**it).is_some_and(owns)).count();
         let is_replaced =
             self.known.waiting(ring).iter().filter(|it| owns(it)).count() >= down.max(1);
-        match is_ephemeral {
-            true => (is_replaced || self.deleted.contains(&seat)).then_some(Duration::ZERO),
-            false => is_replaced.then_some(REPLACED_AFTER),
-        }
+        // Two new nodes that few voters reach would take each other's place at each round trip.
+        let is_joining = ring.member(seat).is_some_and(|it| it.tenure == Tenure::Joining);
+        let is_gone = is_ephemeral && (is_replaced && !is_joining || self.deleted.contains(&seat));
+        if is_gone { Some(Duration::ZERO) } else { is_replaced.then_some(REPLACED_AFTER) }
     }
 
     /// The members that are to [lapse](Ring::is_lapsed), if any.
