@@ -174,6 +174,11 @@ impl Ring {
         self.succeed(now, parts)
     }
 
+    /// The settled ring from which the present alteration begins again.
+    pub(crate) fn put_off(&self, now: Wall) -> Self {
+        self.succeed(now, Parts { target: None, reason: Reason::Reshaping, ..self.to_parts() })
+    }
+
     /// The ring that gives up its goal, and any move. Steps that are done are undone.
     #[must_use]
     pub fn give_up(&self, now: Wall) -> Self {

@@ -317,15 +317,20 @@ impl PeerStatuses {
     /// The members of `ring` that hold up its next [step](Ring::step). Besides the laggards, these are
     /// members that do not answer, hold hints or records of others, lag in their collections, or cannot write to their disk.
     pub fn unready<'a>(&'a self, ring: &'a Ring) -> impl Iterator<Item = &'a Member> {
-        ring.members().iter().filter(move |member| {
-            let has_all = |it: &NodeStatus| {
-                crate::planted!("switched-before-all-are-ready", it.pending == 0, true)
-                    && it.strays == 0
-                    && !it.is_lagging
-            };
-            let is_ready =
-                |it: &NodeStatus| it.epoch == ring.epoch() && has_all(it) && !it.is_unkept;
-            !self.answers(member) || !self.present(member.seat()).is_some_and(is_ready)
+        let is_unready = move |member: &&Member| {
+            self.ready_but_for_lag(ring, member).is_none_or(|it| it.is_lagging)
+        };
+        ring.members().iter().filter(is_unready)
+    }
+
+    /// The status of `member`, if nothing but a lag of its collections holds up the next step of `ring`.
+    pub(crate) fn ready_but_for_lag(&self, ring: &Ring, member: &Member) -> Option<&NodeStatus> {
+        self.present(member.seat()).filter(|it| {
+            crate::planted!("switched-before-all-are-ready", it.pending == 0, true)
+                && it.strays == 0
+                && it.epoch == ring.epoch()
+                && !it.is_unkept
+                && self.answers(member)
         })
     }
 

@@ -44,6 +44,8 @@ enum What {
     Suspect,
     /// These members lapse.
     Lapse(Vec<Seat>),
+    /// An alteration is put off.
+    PutOff,
     /// These are the agreed namespaces, with those of apps that are new.
     Agree(BTreeSet<String>),
     /// These are the voters.
@@ -189,8 +191,10 @@ impl Reconfigurator {
             return Some((What::Suspect, SUSPECTS_DELAY));
         }
         if ring.is_moving() {
-            if ring.is_altering() && step.is_some() {
-                return step;
+            let is_ready = |it| self.known.ready_but_for_lag(ring, it).is_some();
+            if ring.is_altering() && ring.members().iter().all(is_ready) {
+                // A recovery may have begun a lag, which only the collection of a settled ring ends.
+                return step.or(Some((What::PutOff, Duration::ZERO)));
             }
             if !ring.is_altering() && self.known.laggards(ring, &self.targets).next().is_none() {
                 return next(Next::Settle, Duration::ZERO);
@@ -312,6 +316,7 @@ impl Reconfigurator {
                 | What::Renew
                 | What::Suspect
                 | What::Lapse(_)
+                | What::PutOff
                 | What::Agree(_)
                 | What::Elect(_),
                 Some(ring),
@@ -343,6 +348,7 @@ impl Reconfigurator {
                 Ok(self.ring().expect("they are of a ring").suspect(now.wall, &self.suspects))
             }
             What::Lapse(away) => Ok(self.ring().expect("they are members").lapse(now.wall, away)),
+            What::PutOff => Ok(self.ring().expect("it is altering").put_off(now.wall)),
             What::Agree(agreed) => {
                 Ok(self.add_apps(now, self.ring().expect("it lacks one"), agreed.clone()))
             }
