@@ -522,7 +522,9 @@ fn check_prompt<S: Subject>(
     let is_soon = world.now().at.since(invoked) <= prompt::ENDS_WITHIN;
     // A forced rare branch may delay a command or make it fail.
     let is_calm = plan.switches.is_empty();
-    let may_wait = !has_one_request || subject.may_wait(&entry.call);
+    // A register's time never goes back, so what has expired by it waits for the clocks.
+    let awaits_clocks = world.was_set_back(invoked) && rare::times(Mark::ExpiryWaits) > 0;
+    let may_wait = !has_one_request || subject.may_wait(&entry.call) || awaits_clocks;
     if is_soon && failure.is_none() || !is_calm || may_wait {
         return Ok(());
     }

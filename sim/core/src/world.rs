@@ -146,6 +146,8 @@ pub struct World {
     intensity: u32,
     /// How many of a partition's owners hold all its records.
     holders: u8,
+    /// Until when most clocks are behind a time that most had reached.
+    set_back_until: Option<Time>,
     /// The distinct replica counts in use.
     replica_counts: BTreeSet<u8>,
     /// The last read request.
@@ -236,6 +238,7 @@ impl World {
             awaited: BTreeSet::new(),
             intensity: 1,
             holders: cluster.ring.replicas,
+            set_back_until: None,
             replica_counts: [cluster.ring.replicas].into(),
             last_read: None,
             was_asked: false,

@@ -62,14 +62,18 @@ pub struct EndedCommand<'a> {
 /// How long a command may take in this world.
 #[must_use]
 pub fn ends_within(world: &World) -> Duration {
-    let Cluster { latency, disk, records, cache_bytes_max, .. } = world.cluster();
+    let latency = world.cluster().latency.longest();
     if !world.has_changes() {
-        return ENDS_WITHIN + latency.longest() * JOURNEYS_MAX;
+        return ENDS_WITHIN + latency * JOURNEYS_MAX;
     }
-    // Every vote waits for the disk, and so may each value that a command reads.
+    ENDS_WITHIN + (latency + disk_time(world)) * CHANGE_JOURNEYS_MAX
+}
+
+/// What disks add to one journey. Every vote waits for the disk, and so may each value that a command reads.
+fn disk_time(world: &World) -> Duration {
+    let Cluster { disk, records, cache_bytes_max, .. } = world.cluster();
     let sync = disk.as_ref().filter(|_| records.is_some()).map_or(Duration::ZERO, |it| *it.end());
-    let disk = if cache_bytes_max.is_some() { sync * 2 } else { sync / 2 };
-    ENDS_WITHIN + (latency.longest() + disk) * CHANGE_JOURNEYS_MAX
+    if cache_bytes_max.is_some() { sync * 2 } else { sync / 2 }
 }
 
 /// Checks that a finished command neither waited for an unavailable node nor failed because of one.
@@ -81,7 +85,11 @@ pub fn check(
     ended: &EndedCommand<'_>,
     in_words: impl FnOnce() -> String,
 ) -> Result<(), Violation> {
-    let (took, within) = (world.now().at.since(ended.invoked), ends_within(world));
+    let (took, mut within) = (world.now().at.since(ended.invoked), ends_within(world));
+    // A command that needs every owner has nobody to turn to from the slowest disk.
+    if !world.has_changes() && ended.plan.need.of(ended.plan.n) >= ended.plan.n {
+        within += disk_time(world) * JOURNEYS_MAX;
+    }
     // A write to all owners fails if another one runs concurrently.
     let may_fail = ended.plan.need == Need::All;
     // A command that was retried until its deadline had too little time. An owner that it was
