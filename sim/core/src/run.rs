@@ -16,6 +16,7 @@ use std::collections::BTreeMap;
 use std::slice;
 use std::time::Duration;
 
+use peer_ring_core::app;
 use peer_ring_core::failure::Failure;
 use peer_ring_core::rare::{self, Chances, Mark};
 
@@ -523,7 +524,10 @@ fn check_prompt<S: Subject>(
     // A forced rare branch may delay a command or make it fail.
     let is_calm = plan.switches.is_empty();
     // A register's time never goes back, so what has expired by it waits for the clocks.
-    let awaits_clocks = world.was_set_back(invoked) && rare::times(Mark::ExpiryWaits) > 0;
+    let awaits_clocks = asked.kind == app::Kind::Change
+        && failure.is_none_or(|it| matches!(it, Failure::TimedOut { .. }))
+        && world.was_set_back(invoked)
+        && rare::times(Mark::ExpiryWaits) > 0;
     let may_wait = !has_one_request || subject.may_wait(&entry.call) || awaits_clocks;
     if is_soon && failure.is_none() || !is_calm || may_wait {
         return Ok(());

@@ -86,8 +86,9 @@ pub fn check(
     in_words: impl FnOnce() -> String,
 ) -> Result<(), Violation> {
     let (took, mut within) = (world.now().at.since(ended.invoked), ends_within(world));
-    // A command that needs every owner has nobody to turn to from the slowest disk.
-    if !world.has_changes() && ended.plan.need.of(ended.plan.n) >= ended.plan.n {
+    // A read that needs every owner has nobody to turn to from the slowest disk.
+    let Plan { kind, n, need, .. } = ended.plan;
+    if !world.has_changes() && kind == Kind::Read && need.of(n) >= n {
         within += disk_time(world) * JOURNEYS_MAX;
     }
     // A write to all owners fails if another one runs concurrently.

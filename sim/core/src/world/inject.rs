@@ -1,7 +1,5 @@
 //! What faults do to a world.
 
-use std::time::Duration;
-
 use peer_ring_core::id::{CallerId, NodeId};
 use peer_ring_core::reconfiguration::policy::Housekeeping;
 use peer_ring_core::storage::Durability;
@@ -19,9 +17,6 @@ use crate::world::node::Node;
 use crate::world::random::Stream;
 use crate::world::time::Time;
 use crate::world::{NOBODY, World};
-
-/// Clocks that go back by less hold up no command for long.
-const SET_BACK_MIN: Duration = Duration::from_millis(250);
 
 impl World {
     /// Sets the wire versions that a node supports from its next start on.
@@ -241,10 +236,7 @@ impl World {
         self.tell_recorder(|recorder, now| recorder.mark(now, node, text));
         let before = self.majority_wall();
         self.nodes[node.at()].clock.jump(self.now.at, by_ms);
-        let back = Duration::from_millis(before.0.saturating_sub(self.majority_wall().0));
-        if back > SET_BACK_MIN {
-            self.set_back_until = self.set_back_until.max(Some(self.now.at + back));
-        }
+        self.note_jump(before);
     }
 
     /// Lets a node's clocks run fast by `ppm` parts per million, or slow if negative.

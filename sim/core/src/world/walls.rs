@@ -12,6 +12,8 @@ use crate::world::time::Time;
 
 /// The clock skew tolerated before a node distrusts its own clock.
 const CLOCKS_DIFFER_BY: Duration = Duration::from_millis(1_500);
+/// Clocks that go back by less hold up no command for long.
+const SET_BACK_MIN: Duration = Duration::from_millis(250);
 
 impl World {
     /// The latest time that any node's wall clock has shown so far.
@@ -49,9 +51,19 @@ impl World {
         shown[(shown.len() - 1) / 2]
     }
 
+    /// Takes note that a clock has jumped while most had reached `before`.
+    pub(super) fn note_jump(&mut self, before: Wall) {
+        let behind = self.set_back.filter(|(_, until)| *until > self.now.at);
+        let reached = behind.map_or(before, |(reached, _)| reached.max(before));
+        let back = Duration::from_millis(reached.0.saturating_sub(self.majority_wall().0));
+        if behind.is_some() || back > SET_BACK_MIN {
+            self.set_back = Some((reached, self.now.at + back));
+        }
+    }
+
     /// Whether, from `since` on, nodes may have taken most clocks to be behind a time that most had reached.
     pub(crate) fn was_set_back(&self, since: Time) -> bool {
-        self.set_back_until.is_some_and(|until| until + HEARD_WITHIN > since)
+        self.set_back.is_some_and(|(_, until)| until + HEARD_WITHIN > since)
     }
 
     /// Whether the wall clocks are further apart now than is tolerated.
@@ -113,6 +125,10 @@ mod tests {
         simulation.jump_clock("n2", -3_000);
         simulation.run_for(Duration::from_secs(3));
         assert!(is_back(simulation.world()));
+        simulation.run_for(HEARD_WITHIN);
+        assert!(!is_back(simulation.world()));
+        simulation.jump_clock("n2", -30_000);
+        simulation.jump_clock("n2", 30_000);
         simulation.run_for(HEARD_WITHIN);
         assert!(!is_back(simulation.world()));
     }
