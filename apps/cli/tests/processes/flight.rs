@@ -183,7 +183,11 @@ fn a_node_that_evicts_values_is_replayed_with_what_it_read() {
     cluster.kill(0);
     let (code, said) = replay(&flight, &[]);
     assert_eq!(code, Some(0), "{said}");
-    assert!(said.contains("load 2 is done: 1 values"), "{said}");
+    // A repair that meets the write reads the disk too, so the number of the read's load varies.
+    let after = |text: &str, part: &str| text.split_once(part).expect(&said).1.to_owned();
+    let load = after(&after(&said, "asks: get k,"), "read the disk, as load ");
+    let (number, rest) = load.split_once(':').unwrap();
+    assert!(rest.contains(&format!("load {number} is done: 1 values")), "{said}");
 }
 
 #[test]
