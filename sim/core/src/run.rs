@@ -523,8 +523,15 @@ fn check_prompt<S: Subject>(
     let is_soon = world.now().at.since(invoked) <= prompt::ENDS_WITHIN;
     // A forced rare branch may delay a command or make it fail.
     let is_calm = plan.switches.is_empty();
+    let is_change = match asked.kind {
+        app::Kind::Change => true,
+        // Where the ring agrees on them, these run as changes too.
+        app::Kind::Write => world.has_changes(),
+        app::Kind::Primary => !world.needs_primary(key),
+        app::Kind::Read | app::Kind::Led | app::Kind::Clocked => false,
+    };
     // A register's time never goes back, so what has expired by it waits for the clocks.
-    let awaits_clocks = asked.kind == app::Kind::Change
+    let awaits_clocks = is_change
         && failure.is_none_or(|it| matches!(it, Failure::TimedOut { .. }))
         && world.was_set_back(invoked)
         && rare::times(Mark::ExpiryWaits) > 0;
