@@ -16,7 +16,6 @@ use std::collections::BTreeMap;
 use std::slice;
 use std::time::Duration;
 
-use peer_ring_core::app;
 use peer_ring_core::failure::Failure;
 use peer_ring_core::rare::{self, Chances, Mark};
 
@@ -523,19 +522,7 @@ fn check_prompt<S: Subject>(
     let is_soon = world.now().at.since(invoked) <= prompt::ENDS_WITHIN;
     // A forced rare branch may delay a command or make it fail.
     let is_calm = plan.switches.is_empty();
-    let is_change = match asked.kind {
-        app::Kind::Change => true,
-        // Where the ring agrees on them, these run as changes too.
-        app::Kind::Write => world.has_changes(),
-        app::Kind::Primary => !world.needs_primary(key),
-        app::Kind::Read | app::Kind::Led | app::Kind::Clocked => false,
-    };
-    // A register's time never goes back, so what has expired by it waits for the clocks.
-    let awaits_clocks = is_change
-        && failure.is_none_or(|it| matches!(it, Failure::TimedOut { .. }))
-        && world.was_set_back(invoked)
-        && rare::times(Mark::ExpiryWaits) > 0;
-    let may_wait = !has_one_request || subject.may_wait(&entry.call) || awaits_clocks;
+    let may_wait = !has_one_request || subject.may_wait(&entry.call);
     if is_soon && failure.is_none() || !is_calm || may_wait {
         return Ok(());
     }

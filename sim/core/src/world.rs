@@ -54,7 +54,7 @@ mod watch;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
-use peer_ring_core::actor::{Actor, Now, Outbox, Wall};
+use peer_ring_core::actor::{Actor, Now, Outbox};
 use peer_ring_core::app::{Apps, Kind};
 use peer_ring_core::coordinator::Ask;
 use peer_ring_core::failure::Failure;
@@ -146,8 +146,6 @@ pub struct World {
     intensity: u32,
     /// How many of a partition's owners hold all its records.
     holders: u8,
-    /// The latest time that most clocks had reached before they were set back, and when they are there again.
-    set_back: Option<(Wall, Time)>,
     /// The distinct replica counts in use.
     replica_counts: BTreeSet<u8>,
     /// The last read request.
@@ -238,7 +236,6 @@ impl World {
             awaited: BTreeSet::new(),
             intensity: 1,
             holders: cluster.ring.replicas,
-            set_back: None,
             replica_counts: [cluster.ring.replicas].into(),
             last_read: None,
             was_asked: false,

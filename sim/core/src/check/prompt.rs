@@ -62,18 +62,14 @@ pub struct EndedCommand<'a> {
 /// How long a command may take in this world.
 #[must_use]
 pub fn ends_within(world: &World) -> Duration {
-    let latency = world.cluster().latency.longest();
+    let Cluster { latency, disk, records, cache_bytes_max, .. } = world.cluster();
     if !world.has_changes() {
-        return ENDS_WITHIN + latency * JOURNEYS_MAX;
+        return ENDS_WITHIN + latency.longest() * JOURNEYS_MAX;
     }
-    ENDS_WITHIN + (latency + disk_time(world)) * CHANGE_JOURNEYS_MAX
-}
-
-/// What disks add to one journey. Every vote waits for the disk, and so may each value that a command reads.
-fn disk_time(world: &World) -> Duration {
-    let Cluster { disk, records, cache_bytes_max, .. } = world.cluster();
+    // Every vote waits for the disk, and so may each value that a command reads.
     let sync = disk.as_ref().filter(|_| records.is_some()).map_or(Duration::ZERO, |it| *it.end());
-    if cache_bytes_max.is_some() { sync * 2 } else { sync / 2 }
+    let disk = if cache_bytes_max.is_some() { sync * 2 } else { sync / 2 };
+    ENDS_WITHIN + (latency.longest() + disk) * CHANGE_JOURNEYS_MAX
 }
 
 /// Checks that a finished command neither waited for an unavailable node nor failed because of one.
@@ -85,12 +81,7 @@ pub fn check(
     ended: &EndedCommand<'_>,
     in_words: impl FnOnce() -> String,
 ) -> Result<(), Violation> {
-    let (took, mut within) = (world.now().at.since(ended.invoked), ends_within(world));
-    // A read that needs every owner has nobody to turn to from the slowest disk.
-    let Plan { kind, n, need, .. } = ended.plan;
-    if !world.has_changes() && kind == Kind::Read && need.of(n) >= n {
-        within += disk_time(world) * JOURNEYS_MAX;
-    }
+    let (took, within) = (world.now().at.since(ended.invoked), ends_within(world));
     // A write to all owners fails if another one runs concurrently.
     let may_fail = ended.plan.need == Need::All;
     // A command that was retried until its deadline had too little time. An owner that it was

@@ -234,9 +234,7 @@ impl World {
         self.count(facts, &[], format_args!("the clock of {node} jumps by {by_ms} ms"));
         let text = format!("clock jumps {by_ms:+} ms");
         self.tell_recorder(|recorder, now| recorder.mark(now, node, text));
-        let before = self.majority_wall();
         self.nodes[node.at()].clock.jump(self.now.at, by_ms);
-        self.note_jump(before);
     }
 
     /// Lets a node's clocks run fast by `ppm` parts per million, or slow if negative.

@@ -6,14 +6,11 @@ use peer_ring_core::actor::Wall;
 
 use crate::topology::NodeIndex;
 use crate::world::World;
-use crate::world::clock::HEARD_WITHIN;
 use crate::world::node::Node;
 use crate::world::time::Time;
 
 /// The clock skew tolerated before a node distrusts its own clock.
 const CLOCKS_DIFFER_BY: Duration = Duration::from_millis(1_500);
-/// Clocks that go back by less hold up no command for long.
-const SET_BACK_MIN: Duration = Duration::from_millis(250);
 
 impl World {
     /// The latest time that any node's wall clock has shown so far.
@@ -41,29 +38,6 @@ impl World {
         shown.sort_unstable();
         let majority = usize::from(self.holders / 2 + 1).min(shown.len());
         shown[shown.len() - majority].after(CLOCKS_DIFFER_BY).min(self.latest_wall())
-    }
-
-    /// The time that a majority of all clocks has reached.
-    pub(super) fn majority_wall(&self) -> Wall {
-        let mut shown: Vec<_> =
-            self.nodes.iter().map(|it| it.clock.read(self.now.at).wall).collect();
-        shown.sort_unstable();
-        shown[(shown.len() - 1) / 2]
-    }
-
-    /// Takes note that a clock has jumped while most had reached `before`.
-    pub(super) fn note_jump(&mut self, before: Wall) {
-        let behind = self.set_back.filter(|(_, until)| *until > self.now.at);
-        let reached = behind.map_or(before, |(reached, _)| reached.max(before));
-        let back = Duration::from_millis(reached.0.saturating_sub(self.majority_wall().0));
-        if behind.is_some() || back > SET_BACK_MIN {
-            self.set_back = Some((reached, self.now.at + back));
-        }
-    }
-
-    /// Whether, from `since` on, nodes may have taken most clocks to be behind a time that most had reached.
-    pub(crate) fn was_set_back(&self, since: Time) -> bool {
-        self.set_back.is_some_and(|(_, until)| until + HEARD_WITHIN > since)
     }
 
     /// Whether the wall clocks are further apart now than is tolerated.
@@ -114,22 +88,5 @@ mod tests {
         simulation.jump_clock("n2", 60_000);
         simulation.jump_clock("n2", -60_000);
         assert!(simulation.world().agreed_wall().0 - before.0 > 60_000);
-    }
-
-    #[test]
-    fn time_goes_back_only_with_most_clocks_and_until_they_are_there_again() {
-        let mut simulation = Simulation::new(1).nodes(3).app(Kv::default()).start();
-        let is_back = |world: &World| world.was_set_back(world.now().at);
-        simulation.jump_clock("n1", -60_000);
-        assert!(!is_back(simulation.world()));
-        simulation.jump_clock("n2", -3_000);
-        simulation.run_for(Duration::from_secs(3));
-        assert!(is_back(simulation.world()));
-        simulation.run_for(HEARD_WITHIN);
-        assert!(!is_back(simulation.world()));
-        simulation.jump_clock("n2", -30_000);
-        simulation.jump_clock("n2", 30_000);
-        simulation.run_for(HEARD_WITHIN);
-        assert!(!is_back(simulation.world()));
     }
 }
