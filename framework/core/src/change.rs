@@ -52,7 +52,7 @@
 //!     source's registers, and the higher slot stays. A target copies in the same way before it becomes
 //!     an owner. If too few others are left, a [generation](crate::ring::Ring::generation) begins.
 //! 13. **Clocks.** If a command finds a record expired, the check asks a majority for its clocks. The
-//!     command waits until they all agree.
+//!     command waits until they all agree. An acceptor that has swept the record agrees, even if its clock was set back.
 //! 14. **No proposal builds on the records of a higher ballot.** A repair may bring an outbid
 //!     proposer such records. An acceptor may lack them, and a generation would finish the batch on its state. So if a
 //!     repair has brought records that are later than the last batch, the proposer first has an empty batch decided.

@@ -65,7 +65,7 @@ pub use crate::table::{
 };
 pub use crate::watermarks::{Lag, Watermark, Watermarks};
 
-use crate::actor::{Actor, Instant, Now, Outbox, earliest};
+use crate::actor::{Actor, Instant, Now, Outbox, Wall, earliest};
 use crate::app::{Apps, Effects};
 use crate::change::{Batch, ChangeRequest, Snapshot, Step};
 use crate::entry::Entry;
@@ -104,6 +104,8 @@ pub struct ReplicaStore {
     effects: Effects,
     /// The number of expired values swept.
     expired: u64,
+    /// The latest expiry among them.
+    swept_until: Wall,
     /// The key at which the next sample for eviction begins; `None` for the first key.
     eviction_hand: Option<Bytes>,
     evicted_keys: u64,
@@ -165,6 +167,7 @@ impl ReplicaStore {
             apps,
             effects: Effects::default(),
             expired: 0,
+            swept_until: Wall(0),
             eviction_hand: None,
             evicted_keys: 0,
             listings_end_at: None,

@@ -73,6 +73,8 @@ pub struct Effects {
     pub(crate) has_met_pending: Cell<bool>,
     /// The latest expiry of the records that the command found expired; zero if there is none.
     pub(crate) expired: Cell<Wall>,
+    /// The record of that expiry, as a read set.
+    pub(crate) last_expired: RefCell<BytesMut>,
     /// Whether the command decoded a record as the wrong type.
     pub has_misread: bool,
     /// Whether the replica's partition may be merged from parts that had collected more than others.
@@ -101,7 +103,9 @@ impl Effects {
         self.has_looked.set(false);
         self.has_scanned.set(false);
         self.has_met_pending.set(false);
-        self.expired.take();
+        if self.expired.take() != Wall(0) {
+            self.last_expired.get_mut().clear();
+        }
         self.has_misread = false;
         self.is_early = false;
         self.uses_reserve = false;
@@ -110,6 +114,11 @@ impl Effects {
     /// Removes and returns the read set.
     pub fn take_seen(&mut self) -> Bytes {
         self.seen.get_mut().split().freeze()
+    }
+
+    /// Removes and returns the read set of the record whose expiry the command relies on, if any.
+    pub(crate) fn take_expired(&mut self) -> Option<Bytes> {
+        (self.expired.get() != Wall(0)).then(|| self.last_expired.get_mut().split().freeze())
     }
 }
 
@@ -476,9 +485,13 @@ impl Records<'_> {
     }
 
     fn note_expiry<'r>(&self, held: HeldRecord<'r>) -> HeldRecord<'r> {
+        let Effects { expired, last_expired, scratch, .. } = &*self.effects;
         // The earliest expiry stands for an immediate one, on which all clocks agree.
-        if held.freshness.expires > 1 && !held.is_live(self.wall) {
-            self.effects.expired.update(|latest| latest.max(Wall(held.freshness.expires)));
+        if held.freshness.expires > expired.get().0.max(1) && !held.is_live(self.wall) {
+            expired.set(Wall(held.freshness.expires));
+            let mut list = last_expired.borrow_mut();
+            list.clear();
+            seen::note(&mut list, scratch, held.freshness);
         }
         held
     }

@@ -109,7 +109,7 @@ pub struct Checked {
     pub newer: Vec<Entry>,
     /// Whether there are more.
     pub has_more: bool,
-    /// The acceptor's wall clock.
+    /// The acceptor's wall clock, or the expiry of a record read that it has swept, if that is later.
     pub wall: Wall,
 }
 

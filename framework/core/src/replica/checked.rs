@@ -26,7 +26,8 @@ impl ReplicaStore {
         };
         let keys: Vec<_> = check.reads.iter().filter(is_newer).map(|it| it.0.clone()).collect();
         let newer = self.fetch(&keys)?;
-        Ok(Checked { has_more: newer.len() < keys.len(), newer, wall: now.wall })
+        let wall = self.latest_swept(&check.reads).map_or(now.wall, |at| at.max(now.wall));
+        Ok(Checked { has_more: newer.len() < keys.len(), newer, wall })
     }
 
     pub(super) fn raise_checked_fence(&mut self, fence: Watermark) {

@@ -123,8 +123,13 @@ impl ReplicaStore {
             return Err(if is_complete { Skipped::NotFirst } else { Skipped::Early });
         }
         let mut bytes = bytes_in(&self.effects.writes);
-        if wants_seen {
-            let mut reads = seen::entries(self.effects.take_seen()).unwrap_or_default();
+        let seen = match wants_seen {
+            true => Some(self.effects.take_seen()),
+            // An acceptor that has swept this record need not look at its clock.
+            false => self.effects.take_expired(),
+        };
+        if let Some(seen) = seen {
+            let mut reads = seen::entries(seen).unwrap_or_default();
             reads.sort_unstable();
             reads.dedup();
             reads.retain(|read| !computed.check.reads.contains(read));

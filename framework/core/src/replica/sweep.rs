@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
+
 use crate::actor::{Now, Wall};
 use crate::entry::Entry;
 use crate::rare::{Mark, reached};
-use crate::record::Record;
+use crate::record::{Freshness, Record};
 use crate::replica::ReplicaStore;
 
 impl ReplicaStore {
@@ -24,6 +26,7 @@ impl ReplicaStore {
         for (key, freshness) in self.table.take_expired(now.wall.after(early), budget) {
             reached(Mark::Swept);
             self.expired += 1;
+            self.swept_until = self.swept_until.max(Wall(freshness.expires));
             if self.is_collected(&key, freshness) {
                 self.collect(key);
                 continue;
@@ -34,5 +37,16 @@ impl ReplicaStore {
             self.note(|| Entry { key, record });
         }
         self.plan_fence(now);
+    }
+
+    /// The latest expiry of the records among `reads` that this replica has swept. Its clock has been there, even if it was
+    /// set back since. A tombstone that a repair has brought says nothing of this clock.
+    pub(super) fn latest_swept(&self, reads: &[(Bytes, Freshness)]) -> Option<Wall> {
+        let swept = |(key, read): &(Bytes, Freshness)| {
+            let expiry = read.expiry().filter(|at| *at <= self.swept_until)?;
+            let held = self.table.get(key)?;
+            (held.freshness == *read && held.value.is_none()).then_some(expiry)
+        };
+        reads.iter().filter_map(swept).max()
     }
 }

@@ -1,6 +1,7 @@
 //! Merging two records with the same key, and sweeping expired records.
 
 use super::*;
+use crate::change::{ChangeRequest, Check, Step, Vote};
 
 #[test]
 fn a_newer_record_replaces_an_older_one_in_whatever_order_they_come() {
@@ -131,4 +132,37 @@ fn what_has_not_expired_is_not_swept() {
     world.apply(vec![entry("for ever", 1, 10), expiring("later", 1, 10, u64::MAX)]);
     world.pass(Duration::from_millis(100));
     assert_eq!(world.store.stats().records, 2);
+}
+
+/// The time that `world` reports to a proposer that has read `read`.
+fn time_told(world: &mut World, read: &Entry) -> Wall {
+    let check =
+        Check { reads: vec![(read.key.clone(), read.record.freshness)], ..Check::default() };
+    let step = Step::Check(check.into());
+    match world.asked(Request::Change(ChangeRequest { partition: PartitionId(0), n: 3, step })) {
+        Response::Voted(voted) => match voted.vote {
+            Vote::Checked(checked) => checked.wall,
+            other => panic!("{other:?}"),
+        },
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn a_clock_that_is_set_back_has_still_reached_the_expiries_that_it_swept() {
+    let mut world = World::primary();
+    let (before, swept) = (world.now.wall, expiring("swept", 1, 10, 1_500));
+    world.apply(vec![swept.clone()]);
+    world.pass(Duration::from_secs(1));
+    assert_eq!(time_told(&mut world, &swept), world.now.wall);
+    world.now.wall = before;
+    assert_eq!(time_told(&mut world, &swept), Wall(1_500));
+
+    let (live, mut repaired) = (expiring("live", 1, 11, 1_400), expiring("repaired", 1, 12, 1_600));
+    repaired.record.value = None;
+    world.apply(vec![live.clone(), repaired.clone()]);
+    let (lacked, rewritten) = (expiring("lacked", 1, 13, 1_400), expiring("swept", 1, 14, 1_400));
+    for read in [live, repaired, lacked, rewritten] {
+        assert_eq!(time_told(&mut world, &read), before, "{read:?}");
+    }
 }
