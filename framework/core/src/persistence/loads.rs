@@ -22,7 +22,7 @@ use crate::peer::Request;
 use crate::persistence::Persistence;
 use crate::persistence::cache::Cache;
 use crate::rare::{Mark, reached};
-use crate::replica::{self, Leader, LocalReplicas, Origin, TransferRequest};
+use crate::replica::{self, Leader, LocalReplicas, Origin, ReplicaStore, TransferRequest};
 use crate::shard::message::ShardOut;
 use crate::storage::{Load, Loaded};
 use crate::table::CacheMiss;
@@ -103,15 +103,16 @@ impl Persistence {
         let is_page = request.is_page();
         self.loads.last += 2;
         let number = self.loads.last + u64::from(is_page);
+        let store = replicas.get(partition).expect("it asks for the load");
         let mut by_disk_partition = BTreeMap::<_, Vec<_>>::new();
-        for key in keys {
+        for key in keys.into_iter().filter(|key| is_evicted(store, key)) {
             let disk_partition = self.layout.partition_of(apps, partition, &key);
             by_disk_partition.entry(disk_partition).or_default().push(key);
         }
+        debug_assert!(!by_disk_partition.is_empty(), "a miss names an evicted value");
         let waiting =
             Waiting { request, pinned, unanswered: by_disk_partition.len(), is_overrun: false };
         if is_page {
-            let store = replicas.get(partition).expect("it asks for the load");
             self.loads.pages.begin(number, waiting, store, waits_again);
         } else {
             self.loads.waiting.insert(number, waiting);
@@ -142,9 +143,7 @@ impl Persistence {
         }
         let Waiting { request, pinned, is_overrun, .. } =
             loads.waiting.remove(&number).or_else(|| loads.pages.end(number))?;
-        let is_evicted =
-            |key: &Bytes| store.table().get(key).is_some_and(|it| it.cached().is_none());
-        let has_failed = pinned.iter().any(is_evicted);
+        let has_failed = pinned.iter().any(|key| is_evicted(store, key));
         self.touch(request.partition);
         (self.loads.resumed, self.loads.is_resumed_overrun) = (pinned, is_overrun);
         Some((request, has_failed))
@@ -217,6 +216,10 @@ impl Persistence {
     fn cache(&mut self) -> &mut Cache {
         self.cache.as_mut().expect("values are evicted where there is a cache")
     }
+}
+
+fn is_evicted(store: &ReplicaStore, key: &[u8]) -> bool {
+    store.table().get(key).is_some_and(|it| it.cached().is_none())
 }
 
 fn task_id(input: &replica::In) -> Option<RequestId> {

@@ -23,7 +23,7 @@ pub enum HeldValue<'a> {
     Evicted(u32),
 }
 
-/// The table keys of evicted values that a request needs.
+/// The table keys of the values that a request needs in memory. At least one is evicted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CacheMiss(pub Vec<Bytes>);
 

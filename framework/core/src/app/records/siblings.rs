@@ -317,19 +317,20 @@ impl Records<'_> {
     fn held(&mut self, key: &[u8]) -> Vec<Held> {
         let prefix = table_key(self.app, &[key, &hash(key)].concat());
         let mut keys = vec![(key.to_vec(), PLAIN)];
-        let mut evicted = Vec::new();
+        let mut has_evicted = false;
         self.table.scan(Bound::Included(&prefix), &mut |whole, record| {
             let Some(place) = whole.strip_prefix(&prefix[..]) else {
                 return ControlFlow::Break(());
             };
             if place.len() == PLACE_BYTES {
                 keys.push((whole[size_of::<AppId>()..].to_vec(), place[PLACE_BYTES - 1]));
-                evicted.extend(record.cached().is_none().then(|| Bytes::copy_from_slice(whole)));
+                has_evicted |= record.cached().is_none();
             }
             ControlFlow::Continue(())
         });
-        if !evicted.is_empty() {
-            self.abandon(evicted);
+        // It waits for all: the others may be evicted during the load, and a writer may reuse a tombstone.
+        if has_evicted {
+            self.abandon(keys.iter().map(|(key, _)| table_key(self.app, key)).collect());
         }
         keys.into_iter().filter_map(|(key, index)| self.held_under(&key, index)).collect()
     }

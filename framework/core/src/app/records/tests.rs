@@ -297,3 +297,23 @@ fn a_key_that_an_undecided_change_creates_over_a_tombstone_is_undecided() {
     let records = Records { pending: &pending, ..world.records() };
     assert_eq!(records.undecided_keys(b""), [b"k"]);
 }
+
+#[test]
+fn a_read_of_siblings_waits_for_those_in_memory_too() {
+    let mut world = World::leading(10, &[]);
+    let mut wanted = vec![table_key_of("k")];
+    for stamp in [10, 11] {
+        world.grant = Grant::ExecuteAndReplicate(version(stamp));
+        world.records().put_sibling("k", &Default::default(), &[0; 100]).unwrap();
+        let Entry { key, record } = world.effects.writes.pop().unwrap();
+        world.table.put(&key, record.view());
+        wanted.push(key);
+    }
+    // The first round may spare it.
+    for _ in 0..2 {
+        world.table.evict(u64::MAX, &|key| key == wanted[1]);
+    }
+    let read = std::panic::AssertUnwindSafe(|| world.records().siblings("k"));
+    assert!(std::panic::catch_unwind(read).is_err());
+    assert_eq!(world.effects.miss.take(), Some(CacheMiss(wanted)));
+}
