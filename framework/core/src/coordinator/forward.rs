@@ -199,8 +199,27 @@ impl Coordinator {
                 Some(_) | None => Verdict::Park(Again::Start, failure),
             };
         };
+        self.forward_elsewhere(now, id, op, Forward { to, tried, open, stamp }, out)
+    }
+
+    /// Forwards a command to a further owner. That owner would take an old plan for a current one, so a command that
+    /// has one starts again.
+    pub(super) fn forward_elsewhere(
+        &self,
+        now: Now,
+        id: RequestId,
+        op: &mut Op,
+        next: Forward,
+        out: &mut Outbox<Out>,
+    ) -> Verdict {
+        if self.has_old_plan(op) {
+            if op.must_keep_stamp() {
+                op.keep_stamp();
+            }
+            return Verdict::BeginAnew;
+        }
         reached(Mark::ForwardElsewhere);
-        self.forward(now, id, op, Forward { to, tried, open, stamp }, out);
+        self.forward(now, id, op, next, out);
         Verdict::Wait
     }
 
@@ -229,9 +248,7 @@ impl Coordinator {
         let Some(to) = self.next_owner(op, tried).filter(is_alive) else {
             return Verdict::End(Err(failure));
         };
-        reached(Mark::ForwardElsewhere);
-        self.forward(now, id, op, Forward { to, tried, open, stamp }, out);
-        Verdict::Wait
+        self.forward_elsewhere(now, id, op, Forward { to, tried, open, stamp }, out)
     }
 
     /// Resends a write with a later stamp to an owner that found a newer version.
@@ -268,7 +285,7 @@ impl Coordinator {
     }
 
     /// Forwards a command to one owner.
-    pub(super) fn forward(
+    fn forward(
         &self,
         now: Now,
         id: RequestId,

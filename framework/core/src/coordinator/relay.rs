@@ -265,6 +265,7 @@ impl Coordinator {
         relay: Relay,
         out: &mut Outbox<Out>,
     ) -> Verdict {
+        let has_old_plan = self.has_old_plan(op);
         let contact = self.contacts.of(op.seat(relay.to));
         // An owner that answers other requests is busy, and a rival would not help it.
         let bulky = contact.bulky.filter(|(partition, _)| *partition == op.partition);
@@ -274,7 +275,7 @@ impl Coordinator {
             // The hold ends early if that change is answered.
             silent_at = silent_at.max(until.min(now.tick) + relay.patience);
         }
-        if silent_at > now.tick {
+        if silent_at > now.tick && !has_old_plan {
             let again_at = relay.again.map(|(at, detours)| match at <= now.tick {
                 true => self.relay_again(now, id, op, (relay, detours), out),
                 false => at,
@@ -311,7 +312,8 @@ impl Coordinator {
         out: &mut Outbox<Out>,
     ) -> Instant {
         let (to, next_at) = (op.seat(relay.to), now.tick + relay.patience / 2);
-        if self.contacts.of(to).takes_copy(now, op.command.len() as u64) {
+        // The owner would take an old plan for a current one.
+        if !self.has_old_plan(op) && self.contacts.of(to).takes_copy(now, op.command.len() as u64) {
             op.note_late(relay.to, id);
             op.count_late_requests(relay.to, 1);
             let relayed = Relayed { ticket: op.ticket(), detours };

@@ -133,11 +133,15 @@ impl Coordinator {
                 if !crate::planted!("silent-means-not-done") {
                     op.is_maybe_written |= op.plan.writes();
                 }
-                if let Some(to) = self.next_owner(&op, tried) {
-                    reached(Mark::ForwardElsewhere);
-                    self.forward(now, id, &mut op, Forward { to, tried, open, stamp }, out);
-                }
-                Verdict::Wait
+                self.next_owner(&op, tried).map_or(Verdict::Wait, |to| {
+                    self.forward_elsewhere(
+                        now,
+                        id,
+                        &mut op,
+                        Forward { to, tried, open, stamp },
+                        out,
+                    )
+                })
             }
             Stage::Relay(relay) => {
                 let relay = *relay;

@@ -218,3 +218,24 @@ fn a_write_whose_reply_found_no_room_may_have_happened() {
     world.lose(2, false);
     assert_eq!(world.reply(), Some(&not_met(0, true)));
 }
+
+/// The plan of the last request, after the owner that had a command with an older `plan` has been silent.
+fn plan_forwarded_after_a_switch(plan: Plan, note: &Note) -> Plan {
+    let mut world = World::at(3);
+    let mut ask = sample::ask(plan, note);
+    ask.namespace = Some(crate::id::NamespaceId::of(sample::APP));
+    world.tell(In::Ask { caller: CallerId(1), ask });
+    world.learn(Ring::clone(&world.ring).founded_as(&Default::default()).into());
+    world.pass(world.coordinator.settings.hedge_after_max);
+    match world.sent[..] {
+        [_, (_, _, Request::Forward { plan, .. })] => plan,
+        ref other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn a_command_goes_to_the_next_owner_with_the_plan_that_it_has_by_then() {
+    assert_eq!(plan_forwarded_after_a_switch(Plan::read(2, 1), &get("k")), Plan::read(3, 2));
+    let change = plan_forwarded_after_a_switch(Plan::change(2), &Note::Add("k".into(), 1));
+    assert_eq!(change.n, 3);
+}
