@@ -5,6 +5,7 @@ use bytes::Bytes;
 use crate::actor::{Now, Outbox};
 use crate::coordinator::change::Purpose;
 use crate::coordinator::op::{Again, Op, Stage};
+use crate::coordinator::unconfirmed::Unconfirmed;
 use crate::coordinator::{Coordinator, Out, owner, proposers, repair, seal};
 use crate::failure::Failure;
 use crate::id::{RequestId, Seat};
@@ -177,6 +178,7 @@ impl Coordinator {
                 self.settle(now, id, op, verdict, out);
             }
             Verdict::End(result) => {
+                Unconfirmed::report_fenced(&op, out);
                 if result.is_ok() {
                     self.unconfirmed.acknowledged(now, id, &op, out);
                 }

@@ -100,13 +100,17 @@ impl Unconfirmed {
         }
     }
 
-    /// Records the missing confirmations of an acknowledged command, if it is a write.
-    pub fn acknowledged(&mut self, now: Now, id: RequestId, op: &Op, out: &mut Outbox<Out>) {
+    /// Reports the replicas whose fence has stopped a write. Others may hold it, even if it has failed.
+    pub fn report_fenced(op: &Op, out: &mut Outbox<Out>) {
         if let Stage::Write(Write { fenced, .. }) = &op.stage {
             for index in fenced.iter() {
                 out.push(Out::Missed { partition: op.partition, owner: op.seat(index) });
             }
         }
+    }
+
+    /// Records the missing confirmations of an acknowledged command, if it is a write.
+    pub fn acknowledged(&mut self, now: Now, id: RequestId, op: &Op, out: &mut Outbox<Out>) {
         match &op.stage {
             Stage::Write(Write { tally, .. })
             | Stage::Replicate(Replicate { tally, has_written: true, .. }) => {
