@@ -4,14 +4,16 @@
 //! or fewer, each call here has a quorum that is drawn.
 
 use std::fmt;
+use std::num::NonZeroU8;
 
 use peer_ring_core::app::Context;
+use peer_ring_core::ring::Ring;
 use peer_ring_kv_core::causal::{self, Reach, Token};
 use peer_ring_kv_core::{Action, siblings};
 use peer_ring_sim_core::world::random::{Chance, Stream};
 
 use crate::values::{key_name, number, value};
-use crate::{Call, Promise, Reply};
+use crate::{Call, Promise, Reply, Settings};
 
 /// A call on a key of such a namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,6 +62,15 @@ impl LevelCall {
     /// A read of all owners by a client without a past.
     pub(crate) const AUDIT: Self =
         Self { verb: Verb::Read, reach: Reach::All, keeps: KEEPS_ALL, is_unsent: false };
+
+    /// The number of owners that it asks for; `None` for the namespace's quorum. While owners may be added, only that
+    /// stays a majority.
+    pub(crate) fn quorum(self, settings: &Settings, ring: Option<&Ring>) -> Option<NonZeroU8> {
+        let wanted = self.reach.of(settings.n);
+        let own = if self.verb == Verb::Read { settings.r } else { settings.w };
+        let may_grow = ring.is_some_and(|ring| ring.is_moving() || ring.goal().is_some());
+        NonZeroU8::new(wanted).filter(|_| !(may_grow && self.reach != Reach::ONE && own == wanted))
+    }
 
     /// The action of the call `id` on `key`, by a client whose last reply was `told`.
     pub(crate) fn action(

@@ -203,7 +203,7 @@ impl Subject for Store {
         };
         let is_audit = matches!(call, Call::Audit { .. });
         let q = NonZeroU8::new(settings.n).filter(|_| is_audit);
-        let q = call.level().map_or(q, |call| NonZeroU8::new(call.reach.of(settings.n)));
+        let q = call.level().map_or(q, |call| call.quorum(settings, ring));
         let command =
             Command { namespace: Namespace::default(), quorum: Quorum { n: None, q }, action };
         let defined_at = ring.map(|ring| ring.defined_at()).unwrap_or_default();
