@@ -326,7 +326,7 @@ impl Reconfigurator {
             paxos::PaxosMessage::Promise { .. }
             | paxos::PaxosMessage::Accepted { .. }
             | paxos::PaxosMessage::Reject { .. } => {
-                self.proposer.see(&self.known.votes());
+                self.proposer.see(&self.known.votes_since(self.epoch()));
                 match self.proposer.hear(now, from, word) {
                     Proposed::Wait => {}
                     Proposed::Say(word) => self.say_to_voters(now, &word, out),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::change;
-use crate::id::{NodeId, Seat};
+use crate::id::{Epoch, NodeId, Seat};
 use crate::reconfiguration::node_status::{NodeStatus, Wants};
 use crate::ring::{Member, Ring};
 use crate::view::{Health, PeerHealth, PeerState};
@@ -207,8 +207,16 @@ impl PeerStatuses {
     /// have been replaced by the node whose vote is needed.
     #[must_use]
     pub fn votes(&self) -> BTreeMap<Seat, NodeId> {
-        let present = self.statuses.values().filter(|heard| heard.is_present);
-        let members = present.map(|heard| &heard.status.member);
+        self.votes_since(Epoch::NONE)
+    }
+
+    /// Those of the nodes that have reported a ring of `epoch` or later. Another may have been replaced unnoticed, by the
+    /// very node that this ring names.
+    pub(crate) fn votes_since(&self, epoch: Epoch) -> BTreeMap<Seat, NodeId> {
+        let counts = |(seat, it): &(&Seat, &Heard)| {
+            it.is_present && (**seat == self.seat || it.status.epoch >= epoch)
+        };
+        let members = self.statuses.iter().filter(counts).map(|(_, heard)| &heard.status.member);
         members.map(|member| (member.seat(), member.vote)).collect()
     }
 
@@ -384,7 +392,6 @@ fn is_of(peer: Option<&PeerHealth>, status: &NodeStatus) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::id::Epoch;
     use crate::sample;
 
     fn status(name: &str, ring: &Ring, epoch: Epoch) -> NodeStatus {
@@ -404,6 +411,19 @@ mod tests {
         assert_eq!(known.waiting(&ring), []);
         known.hear(status("c", &ring, ring.epoch()).into());
         assert_eq!(known.waiting(&ring), [sample::member("c", 9)]);
+    }
+
+    #[test]
+    fn a_vote_that_was_heard_under_an_earlier_ring_may_be_that_of_a_predecessor() {
+        let earlier = sample::ring(&["a", "b"]);
+        let ring = earlier.hold(Default::default(), true);
+        let mut known = PeerStatuses::new(status("a", &ring, ring.epoch()));
+        let (seat, id) = (sample::seat("b"), Some(NodeId(9)));
+        known.see(Arc::new(Health::new(vec![PeerHealth { seat, state: PeerState::Alive, id }])));
+        for (epoch, counts) in [(earlier.epoch(), false), (ring.epoch(), true)] {
+            known.hear(status("b", &ring, epoch).into());
+            assert_eq!(known.votes_since(ring.epoch()).contains_key(&seat), counts);
+        }
     }
 
     #[test]

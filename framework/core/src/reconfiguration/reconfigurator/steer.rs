@@ -397,7 +397,7 @@ impl Reconfigurator {
             None => ring.members().iter().map(vote).collect(),
         };
         let is_founding = self.ring().is_none();
-        let (seen, gone) = (self.known.votes(), self.gone.clone());
+        let (seen, gone) = (self.known.votes_since(self.epoch()), self.gone.clone());
         let electorate = Electorate { voters, seen, gone, is_founding };
         let past = self.voter.promised();
         let word = self.proposer.propose(now, ring, electorate, past);
