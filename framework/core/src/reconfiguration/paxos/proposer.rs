@@ -227,6 +227,10 @@ impl Proposer {
                 // This proposer has abandoned all its earlier ballots.
                 let accepted = accepted.filter(|(ballot, _)| !self.wishes.contains(ballot));
                 let progress = attempt.promised(from, accepted);
+                if matches!(progress, Progress::Say(_)) {
+                    // Slow promises must leave time for the votes.
+                    attempt.due = attempt.due.max(now.tick + ATTEMPT * attempt.count / 2);
+                }
                 if attempt.asks_for_a_wish() {
                     self.wishes.insert(attempt.ballot);
                     if self.wishes.len() > WISHES_MAX {

@@ -297,3 +297,13 @@ fn a_ballot_that_leaves_no_room_for_another_is_nobodys() {
     table.deliver_but(|_, _| false);
     assert!(!table.decided.is_empty());
 }
+
+#[test]
+fn late_promises_leave_time_for_the_votes() {
+    let mut table = Table::new();
+    table.propose(0);
+    let due = |table: &Table| table.proposers[&table.seat(0)].due().unwrap();
+    table.now.tick = due(&table);
+    table.deliver_but(|_, word| matches!(word, PaxosMessage::Accept { .. }));
+    assert_eq!(due(&table).since(table.now.tick).as_millis(), 150);
+}
