@@ -341,6 +341,7 @@ impl ReplicaStore {
         self.collector.first_fence = marks.fence;
         self.set_marks(now, Watermarks { complete: marks.complete.max(copied), ..marks }, out);
         self.remove_tombstones(now, b"");
+        self.resume_collection(now, out);
         self.advance(now, out);
     }
 

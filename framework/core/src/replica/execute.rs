@@ -180,7 +180,11 @@ impl ReplicaStore {
         }
         match self.effects {
             Effects { has_misread: true, .. } => Err(Refusal::UnreadableRecord.into()),
-            Effects { is_early: true, .. } => Err(Refusal::NotReady.into()),
+            Effects { is_early: true, .. } => {
+                // The collection that it waits for would otherwise go on only with the next round.
+                out.push(Out::WantsPulls);
+                Err(Refusal::NotReady.into())
+            }
             Effects { has_overstepped: true, .. } => Err(Refusal::BadCommand.into()),
             _ if self.writes_what_cannot_travel() => Err(Refusal::BadCommand.into()),
             Effects { uses_reserve, .. } => {
