@@ -84,13 +84,15 @@ impl Coordinator {
         stamp: Version,
         out: &mut Outbox<Out>,
     ) {
+        let has_reply = op.plan.reconcile == Reconcile::App;
         let execute = Execute {
             partition: op.partition,
             app: op.app,
             command: op.command.clone(),
             stamp: Some(stamp),
-            wants_seen: op.quorums.want_several(),
-            register: (op.plan.reconcile == Reconcile::App).then(|| self.register_of(op).1),
+            // A forwarded write may come again. Its read set then shows that the first reply stands.
+            wants_seen: op.quorums.want_several() || has_reply && op.given.is_some(),
+            register: has_reply.then(|| self.register_of(op).1),
         };
         self.send(op.partition, to, id, Request::Execute(execute), out);
     }
