@@ -265,7 +265,7 @@ impl Coordinator {
         relay: Relay,
         out: &mut Outbox<Out>,
     ) -> Verdict {
-        let has_old_plan = self.has_old_plan(op);
+        let has_old_plan = self.has_old_plan(op) && op.change.is_some_and(|it| !it.has_run);
         let contact = self.contacts.of(op.seat(relay.to));
         // An owner that answers other requests is busy, and a rival would not help it.
         let bulky = contact.bulky.filter(|(partition, _)| *partition == op.partition);
@@ -294,7 +294,7 @@ impl Coordinator {
             }));
         }
         change.tried.insert(relay.to);
-        if self.is_outdated(op) || self.next_proposer(now, op).is_some() {
+        if has_old_plan || self.is_outdated(op) || self.next_proposer(now, op).is_some() {
             return Verdict::Pass(relay.to, None);
         }
         op.goes_on_at = Some(now.tick + relay.patience);
@@ -380,7 +380,7 @@ impl Coordinator {
         (index, failure): (u8, Option<Failure>),
         out: &mut Outbox<Out>,
     ) {
-        if self.is_outdated(&op) || op.deadline <= now.tick {
+        if self.is_outdated(&op) || self.has_old_plan(&op) || op.deadline <= now.tick {
             return self.retry(now, op, Again::Start, out);
         }
         op.change.iter_mut().for_each(|change| change.tried.insert(index));
