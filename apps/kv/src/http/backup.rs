@@ -95,8 +95,8 @@ async fn restore(
     let Api { handle, limits, .. } = &*api;
     let Path((name, keys)) = path.or(Err(HttpError::UNKNOWN_ROUTE))?;
     by.require(Rights::WRITE, &name)?;
-    let namespace =
-        handle.current_app().namespaces().find(&name).ok_or(UnknownNamespace { name })?;
+    api.client_in(&name)?;
+    let namespace = Namespace::new(&name).or(Err(UnknownNamespace { name }))?;
     check_origin(&headers)?;
     let entry_bytes_max = u64::from(limits.key_bytes_max) + u64::from(limits.value_bytes_max);
     let bytes_max = BATCH_BYTES_MAX as u64 + entry_bytes_max;

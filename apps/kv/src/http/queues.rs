@@ -270,7 +270,7 @@ async fn redrive(State(api): State<Arc<Api>>, by: By, names: Names, request: Req
 impl Api {
     fn in_namespace(&self, by: &By, rights: Rights, name: &str) -> Result<KvClient, Problem> {
         by.require(rights, name)?;
-        Ok(self.client.clone().namespace(name)?)
+        self.client_in(name)
     }
 
     fn queue(&self, by: &By, rights: Rights, names: Names) -> Result<Queue, Problem> {

@@ -219,7 +219,7 @@ async fn list(State(api): State<Arc<Api>>, by: By, uri: Uri) -> Response {
     api.answer(Route::List, 0, async {
         let (target, query) =
             api.asked((&by, Rights::READ), &uri, &HeaderMap::new(), &["after", "limit"])?;
-        let client = api.client.clone().namespace(&target.namespace)?;
+        let client = api.client_in(&target.namespace)?;
         let from = query.after.unwrap_or(Cursor::START);
         let listed = client.keys(from, query.limit.unwrap_or(KEYS)).await?;
         let keys: Vec<_> = listed.keys.iter().map(|key| in_url(key)).collect();
@@ -277,8 +277,19 @@ impl Api {
         Ok((target, Query::read(uri.query(), known)?))
     }
 
+    /// The client of the namespace `name`. A node that is not ready may not know yet that it exists.
+    pub fn client_in(&self, name: &str) -> Result<KvClient, Problem> {
+        let find = || self.client.clone().namespace(name);
+        match find() {
+            Ok(client) => Ok(client),
+            Err(_) if !self.handle.is_ready() => Err(Failure::NotReady.into()),
+            // It may have become ready just now.
+            Err(_) => Ok(find()?),
+        }
+    }
+
     fn client_of(&self, target: &Target, query: Query, quorum: &str) -> Result<KvClient, Problem> {
-        let client = self.client.clone().namespace(&target.namespace)?;
+        let client = self.client_in(&target.namespace)?;
         let replicas = client.replicas_max().unwrap_or(NonZeroU8::MAX);
         let query = query.check(quorum, client.settings(), replicas)?;
         Ok(client.replicas(query.n).quorum(query.q))

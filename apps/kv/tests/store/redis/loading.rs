@@ -27,9 +27,12 @@ async fn a_node_that_waits_for_its_peers_is_loading() {
         assert!(redis.ask("GET k").starts_with("-LOADING not ready"));
         assert_eq!(redis.ask("PING"), "+PONG");
         assert!(redis.ask("INFO persistence").contains("\\r\\nloading:1\\r\\n"));
-        let told = raw::get(http, "/v1/kv/default/k");
-        assert_eq!((told.status, &told.code()[..]), (503, "not_ready"));
-        assert_eq!(told.header("retry-after"), Some("1"));
+        // Its ring may have namespaces that its file lacks.
+        for path in ["/v1/kv/default/k", "/v1/kv/other/k", "/v1/kv/other", "/v1/queues/other"] {
+            let told = raw::get(http, path);
+            assert_eq!((told.status, &told.code()[..]), (503, "not_ready"), "{path}");
+            assert_eq!(told.header("retry-after"), Some("1"));
+        }
     };
     tokio::task::spawn_blocking(client).await.unwrap();
     serving.stop().await;
