@@ -199,7 +199,17 @@ fn a_new_namespace_with_more_owners_than_the_ring_is_changing_until_it_has_them(
     let create = "namespace create four -n 4 --no-wait";
     until(create, PATIENCE, || try_order(&cluster, create).0 == Some(0));
     assert_eq!([state(&cluster, "four"), state(&cluster, "default")], [(3, true), (3, false)]);
-    until("it is given up", PATIENCE, || try_order(&cluster, "ring cancel").1.contains("given up"));
+    // Another goal comes first, and its cancel leaves this one.
+    let other = "namespace set default -n 2 --no-wait";
+    until(other, PATIENCE, || try_order(&cluster, other).0 == Some(0));
+    assert_eq!([state(&cluster, "four"), state(&cluster, "default")], [(3, true), (3, true)]);
+    for default_is_changing in [true, false] {
+        assert_eq!(state(&cluster, "default"), (3, default_is_changing));
+        assert_eq!(state(&cluster, "four"), (3, true));
+        until("it is given up", PATIENCE, || {
+            try_order(&cluster, "ring cancel").1.contains("given up")
+        });
+    }
     launch(&mut cluster, 2);
     cluster.wait_replicated();
     assert_eq!(state(&cluster, "four"), (3, false));

@@ -83,10 +83,10 @@ impl Definition {
         } = self.under(name, ring);
         let Settings { n, r, w, ttl_ms } = settings;
         let is_changing = match ring.goal() {
-            Some(Goal::Namespace { name: it, .. }) => it == name,
-            // A new namespace serves at once, but has its `n` only when the ring has as many owners.
-            Some(Goal::Balance) => n.get() > ring.replicas(),
-            Some(Goal::Partitions { .. }) | None => false,
+            Some(Goal::Namespace { name: it, .. }) if it == name => true,
+            // A new namespace serves at once, but has its `n` only when the ring has as many owners. Every goal ends so.
+            Some(_) => n.get() > ring.replicas(),
+            None => false,
         };
         let n = n.get().min(ring.replicas());
         let [r, w] = [r, w].map(|quorum| quorum.map_or(n / 2 + 1, NonZeroU8::get));
