@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 
+use crate::actor::Wall;
 use crate::change::Register;
 use crate::entry::Entry;
 use crate::hlc::Stamp;
@@ -187,6 +188,10 @@ impl ReplicaStore {
     #[inline]
     fn see(&mut self, record: RecordRef<'_>) {
         self.collector.see(record);
+        if record.value.is_none() && record.freshness.expires > 1 {
+            // Another replica has swept it.
+            self.swept_until = self.swept_until.min(Wall(record.freshness.expires - 1));
+        }
         self.checkpointer.newest = self.checkpointer.newest.max(stamp_of(record.freshness));
     }
 

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::change::{ChangeRequest, Check, Step, Vote};
+use crate::record::Record;
 
 #[test]
 fn a_newer_record_replaces_an_older_one_in_whatever_order_they_come() {
@@ -157,6 +158,9 @@ fn a_clock_that_is_set_back_has_still_reached_the_expiries_that_it_swept() {
     assert_eq!(time_told(&mut world, &swept), world.now.wall);
     world.now.wall = before;
     assert_eq!(time_told(&mut world, &swept), Wall(1_500));
+    let same = Record { value: None, ..swept.record.clone() };
+    world.apply(vec![Entry { record: same, ..swept.clone() }]);
+    assert_eq!(time_told(&mut world, &swept), Wall(1_500));
 
     let (live, mut repaired) = (expiring("live", 1, 11, 1_400), expiring("repaired", 1, 12, 1_600));
     repaired.record.value = None;
@@ -165,4 +169,30 @@ fn a_clock_that_is_set_back_has_still_reached_the_expiries_that_it_swept() {
     for read in [live, repaired, lacked, rewritten] {
         assert_eq!(time_told(&mut world, &read), before, "{read:?}");
     }
+}
+
+#[test]
+fn the_latest_swept_expiry_counts_whatever_is_swept_after_it() {
+    let mut world = World::primary();
+    let (before, swept) = (world.now.wall, expiring("swept", 1, 10, 1_900));
+    world.apply(vec![swept.clone()]);
+    world.pass(Duration::from_secs(1));
+    world.now.wall = before;
+    world.apply(vec![expiring("earlier", 1, 11, 1_200)]);
+    world.pass(Duration::from_millis(500));
+    assert_eq!(world.store.stats().expired, 2);
+    assert_eq!(time_told(&mut world, &swept), Wall(1_900));
+}
+
+#[test]
+fn an_earlier_sweep_says_nothing_of_a_tombstone_that_a_repair_brings() {
+    let mut world = World::primary();
+    let before = world.now.wall;
+    world.apply(vec![expiring("other", 1, 10, 1_900)]);
+    world.pass(Duration::from_secs(1));
+    world.now.wall = before;
+    let mut repaired = expiring("lock", 1, 12, 1_600);
+    repaired.record.value = None;
+    world.apply(vec![repaired.clone()]);
+    assert_eq!(time_told(&mut world, &repaired), before);
 }

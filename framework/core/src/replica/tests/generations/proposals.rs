@@ -15,10 +15,14 @@ impl World {
             let (app, bytes) = (AppId::of(sample::APP), encode(&Note::Add((*key).into(), 1)));
             Command { app, bytes, is_mixed: true, is_plain: false }
         };
+        self.compute_all(keys.iter().map(command).collect())
+    }
+
+    fn compute_all(&mut self, commands: Vec<Command>) -> Computed {
         let job = Job {
             previous: slot(1),
             version: Version { epoch: self.since(), ..version(60) },
-            commands: keys.iter().map(command).collect(),
+            commands,
             newer: Vec::new(),
             is_after_failure: false,
         };
@@ -461,4 +465,21 @@ fn a_check_has_the_fence_if_any_change_of_its_batch_is_written_there() {
     let mut world = World::agreed();
     let fence = world.hear_of_a_fence();
     assert_eq!(world.compute_on(&["a", "new"]).check.fence, fence);
+}
+
+#[test]
+fn a_change_that_relies_on_an_expiry_names_the_record_in_its_check() {
+    let mut world = World::agreed();
+    let now = world.now.wall.0;
+    let (last, first) = (expiring("last", 1, 5, now - 1), expiring("first", 1, 6, now - 2));
+    for Entry { key, record } in [&last, &first] {
+        world.store.table.put(key, record.view());
+    }
+    for keys in [["first", "last"], ["last", "first"]] {
+        let bytes = encode(&Note::Both(keys[0].into(), keys[1].into()));
+        let app = AppId::of(sample::APP);
+        let computed =
+            world.compute_all(vec![Command { app, bytes, is_mixed: false, is_plain: false }]);
+        assert_eq!(computed.check.reads, [(last.key.clone(), last.record.freshness)]);
+    }
 }
