@@ -273,7 +273,7 @@ impl Coordinator {
         if op.deadline <= now.tick {
             return Verdict::End(Err(op.timed_out()));
         }
-        if self.is_outdated(op) || self.is_behind(op, by) {
+        if self.is_outdated(op) || self.has_old_plan(op) || self.is_behind(op, by) {
             return Verdict::Park(Again::Start, Failure::WrongEpoch { may_have_happened: true });
         }
         reached(Mark::ForwardStampedAgain);

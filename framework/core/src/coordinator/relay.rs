@@ -248,11 +248,11 @@ impl Coordinator {
         let relay =
             Relay { to, patience: self.hedge_after_max(op, TAKEOVER_ROUND_TRIPS), again: None };
         op.enter(Stage::Relay(relay));
-        op.goes_on_at = Some(now.tick + relay.patience);
         if (op.command.len() as u64) < BULKY_BYTES {
             let detours = if to == op.primary { Relayed::DETOURS_MAX } else { 1 };
             self.relay_again(now, id, op, (relay, detours), out);
         }
+        op.goes_on_at = Some(now.tick + relay.patience);
         true
     }
 

@@ -199,6 +199,19 @@ impl World {
         self.tell(In::Ask { caller: CallerId(self.callers), ask: sample::ask(plan, note) });
     }
 
+    /// Asks for a command whose plan depends on the ring's definitions.
+    fn ask_in_namespace(&mut self, plan: Plan, note: &Note) {
+        self.callers += 1;
+        let namespace = Some(crate::id::NamespaceId::of(sample::APP));
+        let ask = Ask { namespace, ..sample::ask(plan, note) };
+        self.tell(In::Ask { caller: CallerId(self.callers), ask });
+    }
+
+    /// The ring with other definitions and the same layouts.
+    fn defined_anew(&self) -> Arc<Ring> {
+        Ring::clone(&self.ring).founded_as(&Default::default()).into()
+    }
+
     /// The last caller stops waiting.
     fn abandon(&mut self) {
         self.tell(In::Abandon(Abandon::Caller(CallerId(self.callers))));

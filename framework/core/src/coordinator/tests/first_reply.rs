@@ -490,3 +490,12 @@ fn a_drop_does_not_wait_for_the_testimony_of_owners_that_are_down() {
     world.ask(Plan::write(3, 2).reconciled_by_app(), &Note::Drop("k".into()));
     assert!(world.reply().is_some() || world.asked().contains(&0));
 }
+
+#[test]
+fn a_forwarded_drop_asks_for_the_read_set_even_under_a_quorum_of_one() {
+    let mut world = World::primary();
+    let ask = sample::ask(Plan::write(3, 1).reconciled_by_app(), &Note::Drop("k".into()));
+    let stamp = Some(GivenStamp { version: version(9), is_second: false });
+    world.tell(In::Forwarded { from: world.owner(3), id: RequestId(5), ask, stamp, change: None });
+    assert!(matches!(world.last_to(0).1, Request::Execute(Execute { wants_seen: true, .. })));
+}

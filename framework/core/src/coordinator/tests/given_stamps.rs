@@ -250,3 +250,27 @@ fn pipelined_writes_go_to_one_owner_when_another_has_just_told_the_time() {
     world.ask(Plan::write(3, 2), &set("k", 2));
     assert_eq!(world.asked(), [0, 0]);
 }
+
+#[test]
+fn a_write_that_is_planned_anew_keeps_the_stamp_that_a_silent_owner_has() {
+    let mut world = outside(&[0, 1, 2]);
+    world.ask_in_namespace(Plan::write(2, 1), &set("k", 1));
+    let first = given(&world, world.asked()[0]).unwrap();
+    let (ring, health) = (Some(world.defined_anew()), world.coordinator.view.health.clone());
+    world.tell(In::View(View { ring, health }));
+    wait(&mut world);
+    let [_, (_, _, Request::Forward { plan, stamp, .. })] = world.sent[..] else { panic!() };
+    assert_eq!((plan, stamp), (Plan::write(3, 2), Some(first)));
+}
+
+#[test]
+fn a_write_that_is_stamped_again_is_planned_anew() {
+    let mut world = outside(&[0, 1, 2]);
+    world.ask_in_namespace(Plan::write(2, 1), &set("k", 1));
+    let (ring, health) = (Some(world.defined_anew()), world.coordinator.view.health.clone());
+    world.tell(In::View(View { ring, health }));
+    world.answer(world.asked()[0], Response::superseded(version(1 << 60)));
+    world.pass(millis(5));
+    let [_, (_, _, Request::Forward { plan, .. })] = world.sent[..] else { panic!() };
+    assert_eq!(plan, Plan::write(3, 2));
+}

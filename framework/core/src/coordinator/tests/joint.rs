@@ -213,3 +213,16 @@ fn a_late_read_stops_hedging_when_no_other_replica_would_help() {
     (0..3).for_each(|_| world.pass(world.coordinator.settings.hedge_after_max));
     assert_eq!((world.asked().len(), world.coordinator.counters().hedged_reads), (4, 1));
 }
+
+#[test]
+fn a_sloppy_write_needs_two_copies_while_one_owner_becomes_two() {
+    let mut world = World::on(sample::ring(&["a"]), 0, Settings::default());
+    world.coordinator.set_apps(sample::loose_apps());
+    world.learn(sample::begin_with(&world.ring, &["a", "b"]));
+    world.ask(Plan::write(3, 2), &set("k", 1));
+    world.answer(0, written());
+    assert_eq!(world.reply(), None);
+    let (from, id) = (sample::seat("b"), world.last_to(0).0);
+    world.tell(In::Answer { from, id, response: written() });
+    assert_eq!(world.reply(), Some(&Ok(Some(1))));
+}

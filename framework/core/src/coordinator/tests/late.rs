@@ -260,3 +260,66 @@ fn a_primary_that_fails_with_a_change_does_not_get_it_handed_back() {
     let Request::Forward { change: Some(relayed), .. } = world.last_to(1).1 else { panic!() };
     assert_eq!(relayed.detours, crate::change::Relayed::DETOURS_MAX);
 }
+
+/// A node that owns nothing has handed the primary a change for two owners. The app now plans three.
+fn with_change_for_two() -> World {
+    let mut world = World::at(3);
+    world.ask_in_namespace(Plan::change(2), &Note::Add("k".into(), 1));
+    world
+}
+
+/// The number of owners in each request's plan.
+fn planned_owners(world: &World) -> Vec<u8> {
+    let owners = |(.., request): &(_, _, Request)| match request {
+        Request::Forward { plan, .. } => plan.n,
+        other => panic!("{other:?}"),
+    };
+    world.sent.iter().map(owners).collect()
+}
+
+#[test]
+fn a_change_with_an_old_plan_does_not_wait_for_a_busy_primary() {
+    let mut world = with_change_for_two();
+    world.learn(world.defined_anew());
+    (0..2).for_each(|_| world.pass_busy(100));
+    assert_eq!(planned_owners(&world), [2, 3]);
+}
+
+#[test]
+fn a_change_with_an_old_plan_goes_on_although_all_its_owners_were_tried() {
+    let mut world = with_change_for_two();
+    world.pass_until_asked(&[0, 1]);
+    world.learn(world.defined_anew());
+    world.pass(millis(300));
+    assert_eq!(planned_owners(&world), [2, 2, 3]);
+}
+
+#[test]
+fn a_change_that_has_run_awaits_its_reply_and_sends_no_copy_with_an_old_plan() {
+    let mut world = with_change_for_two();
+    world.pass_until_asked(&[0, 1]);
+    world.learn(world.defined_anew());
+    world.answer(1, Response::Forwarded(Err(HAS_RUN)));
+    (0..4).for_each(|_| world.pass_busy(100));
+    assert_eq!((world.asked(), world.reply()), (vec![0, 1], None));
+}
+
+#[test]
+fn a_large_reply_of_one_owner_does_not_hide_the_answer_of_another() {
+    let mut world = World::with_late_primary();
+    world.answer(1, Response::Alive { wall: None, tick: None, held_up_ms: 0 });
+    world.fail_at(1, true);
+    world.answer(2, Response::Forwarded(Err(HAS_RUN)));
+    assert_eq!(world.asked(), [0, 1, 2, 0]);
+}
+
+#[test]
+fn a_late_owner_that_stays_silent_is_not_awaited_until_the_deadline() {
+    let mut world = World::with_late_primary();
+    world.answer(1, Response::Forwarded(Err(HAS_RUN)));
+    let waited = (1..10_000).find(|_| {
+        world.pass(millis(1));
+        world.reply().is_some()
+    });
+    assert_eq!(waited, Some(250));
+}

@@ -96,3 +96,19 @@ fn an_owner_that_is_down_misses_what_it_does_not_answer_though_its_link_stands()
     world.answer(1, written());
     assert_eq!(world.missed, [world.owner(2)], "what it was asked then");
 }
+
+#[test]
+fn an_owner_whose_fence_stops_a_write_misses_it_even_if_the_write_fails() {
+    for is_acknowledged in [true, false] {
+        let mut world = World::primary();
+        world.ask(Plan::write(3, if is_acknowledged { 2 } else { 3 }), &set("k", 1));
+        world.answer(0, written());
+        world.answer(1, Response::superseded(Version { node: NodeId(0), ..version(1 << 60) }));
+        match is_acknowledged {
+            true => world.answer(2, written()),
+            false => world.lose(2, false),
+        }
+        assert_eq!(world.reply().map(Result::is_ok), Some(is_acknowledged));
+        assert_eq!(world.missed, [world.owner(1)]);
+    }
+}
