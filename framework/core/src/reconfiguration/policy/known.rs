@@ -427,6 +427,31 @@ mod tests {
     }
 
     #[test]
+    fn its_own_vote_counts_under_any_ring_and_that_of_an_absent_node_under_none() {
+        let ring = sample::ring(&["a", "b"]);
+        let mut known = PeerStatuses::new(status("a", &ring, Epoch::NONE));
+        known.hear(status("b", &ring, ring.epoch()).into());
+        assert!(known.votes_since(ring.epoch()).into_keys().eq([sample::seat("a")]));
+    }
+
+    #[test]
+    fn a_member_that_lacks_or_holds_back_anything_holds_up_the_next_step() {
+        let ring = sample::ring(&["a"]);
+        let ready = NodeStatus {
+            member: ring.members()[0].clone(),
+            pending: 0,
+            ..status("a", &ring, ring.epoch())
+        };
+        let unready = |own| PeerStatuses::new(own).unready(&ring).count();
+        assert_eq!(unready(ready.clone()), 0);
+        assert_eq!(unready(NodeStatus { pending: 1, ..ready.clone() }), 1);
+        assert_eq!(unready(NodeStatus { strays: 1, ..ready.clone() }), 1);
+        assert_eq!(unready(NodeStatus { is_unkept: true, ..ready.clone() }), 1);
+        assert_eq!(unready(NodeStatus { is_lagging: true, ..ready.clone() }), 1);
+        assert_eq!(unready(NodeStatus { epoch: Epoch::NONE, ..ready }), 1);
+    }
+
+    #[test]
     fn who_wants_to_leave_goes_whatever_ring_it_knew_then() {
         let earlier = sample::ring(&["a", "b"]);
         let ring = earlier.hold(Default::default(), true);

@@ -49,6 +49,8 @@ struct Nodes {
     options: Options,
     /// Whether a node keeps its identity and votes across restarts.
     has_disks: bool,
+    /// Whether nodes report that they have no data directory.
+    are_ephemeral: bool,
     definitions: crate::ring::Definitions,
     /// What the apps of a node that starts would found as agreed.
     agreed: BTreeSet<String>,
@@ -105,6 +107,7 @@ impl Nodes {
             settings: policy::Settings { alone_for: Duration::ZERO, ..Default::default() },
             options: Default::default(),
             has_disks: false,
+            are_ephemeral: false,
             kept: BTreeMap::new(),
             uninformed: None,
             cut: BTreeSet::new(),
@@ -155,7 +158,7 @@ impl Nodes {
         };
         let control = Control::new(ControlSettings {
             options: self.options.clone(),
-            is_ephemeral: false,
+            is_ephemeral: self.are_ephemeral,
             hears_of_deletions: false,
             me: Member { id, vote: id, ..Member::new(name(text)) },
             founding: ClusterId(self.ids),

@@ -51,3 +51,14 @@ fn a_lapsed_owner_is_neither_a_source_nor_lost_for_one_that_has_lost_its_records
     world.has_lapsed(2, false);
     assert!(!world.has_caught_up() && !world.copying.was_forgotten(PartitionId(0)));
 }
+
+#[test]
+fn a_copy_that_begins_anew_forgets_who_had_no_later_deletes() {
+    let mut world = World::lapsed(5);
+    world.has_lapsed(1, false);
+    world.tell(In::CopyAnew(PartitionId(0)));
+    world.asked.clear();
+    world.want(Wants { retained: ReplicaCounts::ALL, ..FILL });
+    world.has_lapsed(2, false);
+    assert!(!world.has_caught_up());
+}

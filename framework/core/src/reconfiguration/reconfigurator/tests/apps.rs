@@ -205,3 +205,41 @@ fn a_node_that_is_no_member_does_not_wait_for_its_apps_to_be_added() {
     let added = |name| nodes.nodes[&seat(name)].control.reconfigurator().added(&ring).count();
     assert_eq!(["a", "d"].map(added), [1, 0]);
 }
+
+#[test]
+fn an_alteration_is_put_off_only_if_nothing_but_a_lag_holds_it_up() {
+    let mut nodes = Nodes { wire: FEATURE_LEVEL, ..Nodes::new(3) };
+    configure(&mut nodes, "old");
+    NAMES.iter().for_each(|name| nodes.start(name));
+    nodes.pass(Duration::from_secs(1));
+    let report = |nodes: &mut Nodes, pending, is_lagging| {
+        let epoch = nodes.epoch("c");
+        let report =
+            Report::Progress(Progress { epoch, pending, is_lagging, ..Progress::default() });
+        nodes.tell(seat("c"), ControlIn::Shard { index: 0, report });
+        nodes.pass(Duration::from_secs(3));
+    };
+    nodes.unready.insert(seat("c"));
+    let define = policy::Define {
+        defined_at: nodes.ring("a").defined_at(),
+        name: "old".to_owned(),
+        definition: Some(Definition { n: 2, ..nodes.definitions["old"].clone() }),
+        is_agreed: true,
+        waits: false,
+    };
+    nodes.order("a", Order::Define(define.into()));
+    nodes.pass(Duration::from_secs(3));
+    report(&mut nodes, 0, false);
+    let altering = nodes.epoch("a");
+    assert!(nodes.ring("a").is_altering());
+    report(&mut nodes, 1, true);
+    assert_eq!(nodes.epoch("a"), altering);
+    report(&mut nodes, 0, true);
+    assert!(!nodes.ring("a").is_moving() && nodes.ring("a").goal().is_some());
+    let put_off = nodes.epoch("a");
+    report(&mut nodes, 0, true);
+    assert_eq!(nodes.epoch("a"), put_off);
+    nodes.unready.clear();
+    report(&mut nodes, 0, false);
+    assert_eq!(nodes.ring("a").definitions().unwrap()["old"].n, 2);
+}

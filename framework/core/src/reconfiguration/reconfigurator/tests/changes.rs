@@ -344,3 +344,18 @@ fn who_is_being_filled_while_another_owner_is_gone_is_no_source() {
     let said = stuck(&nodes).unwrap().to_string();
     assert!(said.contains("this clears when c is back"), "{said}");
 }
+
+#[test]
+fn only_a_member_without_a_disk_is_replaced_at_once_and_a_joiner_is_not() {
+    for (are_ephemeral, gone, seconds) in [(true, "c", 0), (true, "d", 5), (false, "c", 5)] {
+        let mut nodes = Nodes { are_ephemeral, ..Nodes::new(3) };
+        ["a", "b", "c"].iter().for_each(|name| nodes.start(name));
+        nodes.unready.insert(seat("d"));
+        nodes.start("d");
+        nodes.pass(LONG);
+        nodes.start("e");
+        nodes.pass(Duration::from_millis(100));
+        let after = nodes.nodes[&seat("a")].control.reconfigurator().replaced_after(seat(gone));
+        assert_eq!(after, Some(Duration::from_secs(seconds)), "{are_ephemeral} {gone}");
+    }
+}
