@@ -104,7 +104,7 @@ pub struct ReplicaStore {
     effects: Effects,
     /// The number of expired values swept.
     expired: u64,
-    /// Its clock has passed this expiry since it got any of its tombstones that expire no later.
+    /// The latest expiry that it has swept. A tombstone from elsewhere lowers this to below its own expiry.
     swept_until: Wall,
     /// The key at which the next sample for eviction begins; `None` for the first key.
     eviction_hand: Option<Bytes>,

@@ -109,7 +109,7 @@ pub struct Checked {
     pub newer: Vec<Entry>,
     /// Whether there are more.
     pub has_more: bool,
-    /// The acceptor's wall clock, or the expiry of a record read that it has swept, if that is later.
+    /// The acceptor's wall clock. If it has swept one of the checked records, this is at least that record's expiry.
     pub wall: Wall,
 }
 

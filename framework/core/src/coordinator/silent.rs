@@ -134,13 +134,8 @@ impl Coordinator {
                     op.is_maybe_written |= op.plan.writes();
                 }
                 self.next_owner(&op, tried).map_or(Verdict::Wait, |to| {
-                    self.forward_elsewhere(
-                        now,
-                        id,
-                        &mut op,
-                        Forward { to, tried, open, stamp },
-                        out,
-                    )
+                    let next = Forward { to, tried, open, stamp };
+                    self.forward_elsewhere(now, id, &mut op, next, out)
                 })
             }
             Stage::Relay(relay) => {

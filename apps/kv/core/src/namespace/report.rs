@@ -84,7 +84,8 @@ impl Definition {
         let Settings { n, r, w, ttl_ms } = settings;
         let is_changing = match ring.goal() {
             Some(Goal::Namespace { name: it, .. }) if it == name => true,
-            // A new namespace serves at once, but has its `n` only when the ring has as many owners. Every goal ends so.
+            // A new namespace serves at once, but has its `n` only when the ring has as many owners.
+            // They are added after any other goal.
             Some(_) => n.get() > ring.replicas(),
             None => false,
         };

@@ -222,10 +222,8 @@ fn a_write_whose_reply_found_no_room_may_have_happened() {
 /// The plan of the last request, after the owner that had a command with an older `plan` has been silent.
 fn plan_forwarded_after_a_switch(plan: Plan, note: &Note) -> Plan {
     let mut world = World::at(3);
-    let mut ask = sample::ask(plan, note);
-    ask.namespace = Some(crate::id::NamespaceId::of(sample::APP));
-    world.tell(In::Ask { caller: CallerId(1), ask });
-    world.learn(Ring::clone(&world.ring).founded_as(&Default::default()).into());
+    world.ask_in_namespace(plan, note);
+    world.learn(world.defined_anew());
     world.pass(world.coordinator.settings.hedge_after_max);
     match world.sent[..] {
         [_, (_, _, Request::Forward { plan, .. })] => plan,

@@ -210,8 +210,8 @@ impl PeerStatuses {
         self.votes_since(Epoch::NONE)
     }
 
-    /// Those of the nodes that have reported a ring of `epoch` or later. Another may have been replaced unnoticed, by the
-    /// very node that this ring names.
+    /// As [`Self::votes`], without the peers whose last status is from before `epoch`. Such a peer may have restarted
+    /// unnoticed, with the vote that the ring now names.
     pub(crate) fn votes_since(&self, epoch: Epoch) -> BTreeMap<Seat, NodeId> {
         let counts = |(seat, it): &(&Seat, &Heard)| {
             it.is_present && (**seat == self.seat || it.status.epoch >= epoch)
