@@ -5,10 +5,11 @@
 //! but does not count until a ring names it. An **owner** has **caught up** or is **recovering**.
 //! It has caught up in three cases: it was named in the partition's first layout, before any data
 //! existed; it had caught up and has been an owner ever since; or it **joined** as a target and the
-//! ring has settled with it as an owner. Any other owner must recover. A **target** is a future
-//! owner and must join. With records left from an earlier time as an owner, it serves no read
-//! until then. Otherwise it responds from the start, and counts in the quorums that the coordinator
-//! includes it in. Any other replica that still holds records is **orphaned**.
+//! ring has settled with it as an owner. Any other owner must recover, and so must all that a
+//! recovery leaves with fewer owners than before. A **target** is a future owner and must join.
+//! With records left from an earlier time as an owner, it serves no read until then. Otherwise it
+//! responds from the start, and counts in the quorums that the coordinator includes it in. Any
+//! other replica that still holds records is **orphaned**.
 //!
 //! A primary **leads** once it holds the writes that its predecessors acknowledged. It keeps
 //! leading under the immediately following ring, since no other node can have led in between.
@@ -25,6 +26,7 @@ use std::sync::Arc;
 
 use crate::id::{Epoch, NodeId, PartitionId, Seat};
 use crate::key::Partitions;
+use crate::quorum::REPLICAS_MAX;
 use crate::rare::{Mark, reached};
 use crate::refusal::Refusal;
 use crate::replica::{Generation, Wants};
@@ -129,6 +131,7 @@ impl ReplicaPlace {
         let layout_epoch = ring.layout_epoch(self.partition);
         let not_its = self.not_its();
         let has_same_targets = matches!(ring.reason(), Reason::Paused | Reason::Resumed);
+        let has_shrunk = self.is_shrunk_by(&ring);
         let before =
             self.ring.replace(ring).map(|ring| (ring.epoch(), ring.layout_epoch(self.partition)));
         if before.is_some_and(|(_, known)| known == layout_epoch) {
@@ -146,6 +149,7 @@ impl ReplicaPlace {
         let is_first = layout_epoch == Epoch::NONE.next() && !self.is_restored;
         let stays_whole = before.is_none() && is_first;
         let kept = match was {
+            Role::Owner { .. } | Role::Target if has_shrunk => ReplicaCounts::NONE,
             Role::Owner { .. } => self.caught_up.without(not_its).and(self.joined),
             Role::Target => self.joined,
             Role::Outsider | Role::Unnamed if stays_whole => ReplicaCounts::ALL,
@@ -175,6 +179,24 @@ impl ReplicaPlace {
         self.leads = if may_lead { led } else { ReplicaCounts::NONE };
         (self.to_count, self.to_lead) = (ReplicaCounts::NONE, ReplicaCounts::NONE);
         true
+    }
+
+    /// Whether `next` has lost owners that it cannot replace, so that those that lack a write may be a majority. Where there
+    /// are generations, the partition begins one instead.
+    fn is_shrunk_by(&self, next: &Ring) -> bool {
+        let owners = next.owners(self.partition, next.replicas());
+        let had_more = match self.ring() {
+            Some(ring) => {
+                let targets = ring.targets(self.partition, ring.target_replicas());
+                let has_joined_them = targets == Some(owners) && !self.joined.is_none();
+                ring.owners(self.partition, ring.replicas()).len() > owners.len()
+                    && !has_joined_them
+            }
+            // The node may have kept the ring, and stopped before the replica had heard of it.
+            None => next.reason() == Reason::Recovered,
+        };
+        let is_short = (2..next.register(REPLICAS_MAX).into()).contains(&owners.len());
+        had_more && is_short && !next.has_generations()
     }
 
     /// The replica counts too small to include this replica. It holds no records with those counts.

@@ -1,6 +1,7 @@
 //! How a replica handles a change of its partition's layout.
 
 use super::*;
+use crate::replica_counts::ReplicaCounts;
 
 const P: PartitionId = PartitionId(0);
 const NOBODY: NodeId = NodeId(99);
@@ -341,4 +342,69 @@ fn any_owner_that_counts_runs_a_write_that_is_no_command_of_the_owner() {
     assert_eq!(lead(world), Some(Ok(vec![entry("k", 1, 10)])));
     assert_eq!(lead(World::of(2, true)), Some(Err(Refusal::Recovering)));
     assert_eq!(lead(World::of(3, false)), Some(Err(Refusal::NotOwner)));
+}
+
+/// The ring of a recovery that has lost the members `gone`.
+fn without(ring: &Ring, gone: &[&str]) -> Arc<Ring> {
+    let gone = Vec::from_iter(gone.iter().map(|it| sample::seat(it)));
+    Arc::new(ring.without(Wall::default(), &gone, &[]).unwrap())
+}
+
+#[test]
+fn owners_that_a_recovery_leaves_fewer_count_only_when_they_have_copied_each_other() {
+    let three = sample::ring(&["a", "b", "c"]);
+    let five = sample::ring_with(1, 5, &["a", "b", "c", "d", "e"]);
+    for (ring, gone) in [(three, &["c"][..]), (five, &["d", "e"])] {
+        let recovered = without(&ring, gone);
+        let later = Arc::new(recovered.hold(Wall::default(), true));
+        for next in [recovered, later] {
+            let mut world = World::at("a", &ring);
+            assert_eq!(world.learn(&next), Some(recover()));
+            assert!(!world.counts());
+        }
+    }
+}
+
+#[test]
+fn among_fewer_owners_a_join_holds_only_if_they_are_the_targets() {
+    let (ring, fewer) = rings(&["a", "b"]);
+    let (_, others) = rings(&["a", "b", "d"]);
+    let settled = Arc::new(fewer.settle(Wall::default()));
+    for (name, moving, next, wants) in [
+        ("a", &fewer, settled, caught_up()),
+        ("a", &others, without(&others, &["c", "d"]), recover()),
+        ("d", &others, without(&others, &["b", "c"]), recover()),
+    ] {
+        let mut world = World::at(name, &ring);
+        world.learn(moving);
+        world.store.place.set_joined(ReplicaCounts::ALL);
+        assert_eq!(world.learn(&next), Some(wants), "{name}");
+    }
+}
+
+#[test]
+fn an_owner_that_restarts_with_the_ring_that_left_fewer_owners_copies_the_others() {
+    let ring = sample::ring(&["a", "b", "c"]);
+    let place = World::at("a", &ring).store.place.persisted();
+    let recovered = without(&ring, &["c"]);
+    let later = Arc::new(recovered.hold(Wall::default(), true));
+    for (kept, wants) in [(recovered, recover()), (later, caught_up())] {
+        let mut world = World::new(sample::seat("a"), NodeId::default(), Arc::clone(&kept));
+        world.store.restore(place);
+        assert_eq!(world.learn(&kept), Some(wants));
+    }
+}
+
+#[test]
+fn an_owner_goes_on_counting_if_a_recovery_leaves_as_many_owners_or_no_other() {
+    let four = sample::ring(&["a", "b", "c", "d"]);
+    let owners = four.owners(P, 3);
+    let mut world = World::new(owners[0], NodeId::default(), Arc::clone(&four));
+    world.learn(&four);
+    let recovered = Arc::new(four.without(Wall::default(), &owners[1..2], &[]).unwrap());
+    assert_eq!(world.learn(&recovered), Some(caught_up()));
+
+    let three = sample::ring(&["a", "b", "c"]);
+    let mut world = World::at("a", &three);
+    assert_eq!(world.learn(&without(&three, &["b", "c"])), Some(caught_up()));
 }
