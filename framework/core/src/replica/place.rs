@@ -34,6 +34,9 @@ use crate::replica_counts::ReplicaCounts;
 use crate::ring::{Reason, Ring};
 use crate::storage::PersistedPlace;
 
+/// No record has this replica count. A persisted place has it if the replica had caught up under the ring of a recovery.
+const HEARD: u8 = 0;
+
 /// A replica's role.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Role {
@@ -118,10 +121,14 @@ impl ReplicaPlace {
         }
         let is_early = crate::planted!("complete-before-it-is", false, self.wants().recover);
         let caught_up = if is_early { ReplicaCounts::ALL } else { self.caught_up };
+        // Counts that exclude this position must not carry over to a future position.
+        let mut caught_up = caught_up.without(self.not_its());
+        if !caught_up.is_none() && self.ring().is_some_and(|ring| self.may_have_shrunk(ring)) {
+            caught_up = caught_up.and(ReplicaCounts::only(HEARD));
+        }
         PersistedPlace {
             is_owner: matches!(self.role, Role::Owner { .. }),
-            // Counts that exclude this position must not carry over to a future position.
-            caught_up: caught_up.without(self.not_its()),
+            caught_up,
             joined: self.joined,
         }
     }
@@ -184,19 +191,28 @@ impl ReplicaPlace {
     /// Whether `next` has lost owners that it cannot replace, so that those that lack a write may be a majority. Where there
     /// are generations, the partition begins one instead.
     fn is_shrunk_by(&self, next: &Ring) -> bool {
-        let owners = next.owners(self.partition, next.replicas());
-        let had_more = match self.ring() {
-            Some(ring) => {
-                let targets = ring.targets(self.partition, ring.target_replicas());
-                let has_joined_them = targets == Some(owners) && !self.joined.is_none();
-                ring.owners(self.partition, ring.replicas()).len() > owners.len()
-                    && !has_joined_them
-            }
+        let Some(ring) = self.ring() else {
             // The node may have kept the ring, and stopped before the replica had heard of it.
-            None => next.reason() == Reason::Recovered,
+            return self.may_have_shrunk(next) && !self.caught_up.contains(HEARD);
         };
-        let is_short = (2..next.register(REPLICAS_MAX).into()).contains(&owners.len());
-        had_more && is_short && !next.has_generations()
+        let owners = next.owners(self.partition, next.replicas());
+        let has_joined = ring.targets(self.partition, ring.target_replicas()) == Some(owners)
+            && (!self.joined.is_none() || next.reason() == Reason::Settled);
+        self.is_short_in(next)
+            && ring.owners(self.partition, ring.replicas()).len() > owners.len()
+            && !has_joined
+            && !(ring.has_generations() && next.has_generations())
+    }
+
+    /// Whether `ring` is that of a recovery, and could have shrunk the partition.
+    fn may_have_shrunk(&self, ring: &Ring) -> bool {
+        ring.reason() == Reason::Recovered && !ring.has_generations() && self.is_short_in(ring)
+    }
+
+    /// Whether the partition has several owners in `ring`, but fewer than it is to have.
+    fn is_short_in(&self, ring: &Ring) -> bool {
+        let owners = ring.owners(self.partition, ring.replicas());
+        (2..ring.register(REPLICAS_MAX).into()).contains(&owners.len())
     }
 
     /// The replica counts too small to include this replica. It holds no records with those counts.

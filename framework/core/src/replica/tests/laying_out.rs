@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::replica_counts::ReplicaCounts;
+use crate::ring::{Blueprint, Strategy};
 
 const P: PartitionId = PartitionId(0);
 const NOBODY: NodeId = NodeId(99);
@@ -382,17 +383,51 @@ fn among_fewer_owners_a_join_holds_only_if_they_are_the_targets() {
     }
 }
 
+/// The replica of `before` after a restart, under the `kept` ring.
+fn restarted(before: &World, kept: &Arc<Ring>) -> World {
+    let mut world = World::new(before.store.seat, NodeId::default(), Arc::clone(kept));
+    world.store.restore(before.store.place.persisted());
+    world.learn(kept);
+    world
+}
+
 #[test]
-fn an_owner_that_restarts_with_the_ring_that_left_fewer_owners_copies_the_others() {
-    let ring = sample::ring(&["a", "b", "c"]);
-    let place = World::at("a", &ring).store.place.persisted();
-    let recovered = without(&ring, &["c"]);
-    let later = Arc::new(recovered.hold(Wall::default(), true));
-    for (kept, wants) in [(recovered, recover()), (later, caught_up())] {
-        let mut world = World::new(sample::seat("a"), NodeId::default(), Arc::clone(&kept));
-        world.store.restore(place);
-        assert_eq!(world.learn(&kept), Some(wants));
-    }
+fn after_a_restart_fewer_owners_copy_each_other_unless_they_have() {
+    let ring = sample::ring_with(1, 5, &["a", "b", "c", "d", "e"]);
+    let (mut world, recovered) = (World::at("a", &ring), without(&ring, &["d", "e"]));
+    assert!(!restarted(&world, &recovered).counts());
+    world.learn(&recovered);
+    assert!(!restarted(&world, &recovered).counts());
+    world.tell(In::CaughtUp(ReplicaCounts::ALL));
+    let world = restarted(&world, &recovered);
+    assert!(restarted(&world, &recovered).counts());
+}
+
+#[test]
+fn an_owner_counts_after_a_restart_if_a_recovery_took_only_votes() {
+    let ring = full(&["a", "b", "c"]);
+    let recovered = ring.recover(Wall::default(), &[sample::seat("c")], sample::seat("a"));
+    let (mut world, recovered) = (World::at("a", &ring), Arc::new(recovered));
+    assert_eq!(world.learn(&recovered), Some(caught_up()));
+    assert!(restarted(&world, &recovered).counts());
+}
+
+#[test]
+fn an_owner_that_joins_and_restarts_counts_when_a_removal_settles() {
+    let (ring, fewer) = rings(&["a", "b"]);
+    let mut world = World::at("a", &ring);
+    world.learn(&fewer);
+    world.tell(In::Joined(ReplicaCounts::ALL));
+    let settled = Arc::new(fewer.settle(Wall::default()));
+    assert_eq!(restarted(&world, &fewer).learn(&settled), Some(caught_up()));
+}
+
+#[test]
+fn an_owner_that_hears_of_fewer_owners_only_after_the_finalize_copies_the_others() {
+    let ring = Ring::clone(&sample::ring(&["a", "b", "c"]));
+    let ring = Arc::new(ring.founded_with([sample::APP.to_owned()].into()));
+    let later = Arc::new(without(&ring, &["c"]).finalize(Wall::default()));
+    assert!(World::at("a", &ring).learn(&later).unwrap().recover);
 }
 
 #[test]
@@ -407,4 +442,68 @@ fn an_owner_goes_on_counting_if_a_recovery_leaves_as_many_owners_or_no_other() {
     let three = sample::ring(&["a", "b", "c"]);
     let mut world = World::at("a", &three);
     assert_eq!(world.learn(&without(&three, &["b", "c"])), Some(caught_up()));
+}
+
+#[test]
+fn an_owner_that_has_not_joined_copies_the_others_if_a_recovery_leaves_only_the_targets() {
+    let (ring, fewer) = rings(&["a", "b"]);
+    let mut world = World::at("a", &ring);
+    world.learn(&fewer);
+    assert_eq!(world.learn(&without(&fewer, &["c"])), Some(recover()));
+}
+
+#[test]
+fn an_owner_goes_on_counting_if_its_owners_were_already_too_few() {
+    let two = sample::ring(&["a", "b"]);
+    let mut world = World::at("a", &two);
+    let recovered = two.recover(Wall::default(), &[sample::seat("b")], sample::seat("a"));
+    assert_eq!(world.learn(&Arc::new(recovered)), Some(caught_up()));
+}
+
+#[test]
+fn an_owner_goes_on_counting_if_it_restarts_after_a_recovery_that_left_enough_owners() {
+    let four = sample::ring(&["a", "b", "c", "d"]);
+    let owners = four.owners(P, 3);
+    let recovered = Arc::new(four.without(Wall::default(), &owners[1..2], &[]).unwrap());
+    let mut world = World::new(owners[0], NodeId::default(), Arc::clone(&recovered));
+    world.store.restore(World::primary().store.place.persisted());
+    assert_eq!(world.learn(&recovered), Some(caught_up()));
+}
+
+#[test]
+fn only_generations_spare_fewer_owners_the_copy() {
+    for (is_finalized, is_agreed) in [(true, true), (true, false), (false, true)] {
+        let agreed = is_agreed.then(|| sample::APP.to_owned()).into_iter().collect();
+        let ring = Ring::clone(&sample::ring(&["a", "b", "c"])).founded_with(agreed);
+        let ring = Arc::new(if is_finalized { ring.finalized() } else { ring });
+        let wants = World::at("a", &ring).learn(&without(&ring, &["c"])).unwrap();
+        assert_eq!(wants.recover, !(is_finalized && is_agreed), "{is_finalized} {is_agreed}");
+    }
+}
+
+/// A ring in which each of the members `names` owns everything.
+fn full(names: &[&str]) -> Arc<Ring> {
+    let members = names.iter().map(|it| Member::new(sample::name(it))).collect();
+    let (strategy, partitions) = (Strategy::Full, crate::key::Partitions::new(1).unwrap());
+    let blueprint = Blueprint { epoch: Epoch(1), strategy, partitions, replicas: 3, members };
+    Arc::new(Ring::build(blueprint, None).unwrap())
+}
+
+#[test]
+fn where_all_own_everything_any_lost_member_leaves_fewer_owners() {
+    let ring = full(&["a", "b", "c", "d", "e"]);
+    for last in [&ring, &sample::begin_with(&ring, &["a", "b", "c"])] {
+        let mut world = World::at("a", &ring);
+        world.learn(last);
+        assert_eq!(world.learn(&without(last, &["d", "e"])), Some(recover()));
+    }
+}
+
+#[test]
+fn a_join_does_not_hold_among_as_many_other_owners() {
+    let (ring, fewer) = rings(&["a", "b"]);
+    let mut world = World::at("a", &ring);
+    world.learn(&fewer);
+    world.store.place.set_joined(ReplicaCounts::ALL);
+    assert_eq!(world.learn(&without(&fewer, &["b"])), Some(recover()));
 }
