@@ -274,3 +274,15 @@ fn a_write_that_is_stamped_again_is_planned_anew() {
     let [_, (_, _, Request::Forward { plan, .. })] = world.sent[..] else { panic!() };
     assert_eq!(plan, Plan::write(3, 2));
 }
+
+#[test]
+fn a_write_of_an_ended_layout_begins_anew_instead_of_getting_a_second_stamp() {
+    let mut world = outside(&[0, 1, 2]);
+    world.ask(Plan::write(3, 2), &set("k", 1));
+    let next = Arc::new(world.ring.recover(world.now.wall, &[], world.owner(0)));
+    let (epoch, health) = (next.epoch(), world.coordinator.view.health.clone());
+    world.tell(In::View(View { ring: Some(next), health }));
+    world.answer(0, Response::superseded(version(1 << 60)));
+    let stamp = given(&world, 0).unwrap();
+    assert_eq!((stamp.version.epoch, stamp.is_second), (epoch, false));
+}

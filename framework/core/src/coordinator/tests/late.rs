@@ -323,3 +323,14 @@ fn a_late_owner_that_stays_silent_is_not_awaited_until_the_deadline() {
     });
     assert_eq!(waited, Some(250));
 }
+
+#[test]
+fn a_late_owner_of_a_bulky_change_is_not_awaited_until_the_deadline_either() {
+    let mut world = World::at(3);
+    let key = "k".repeat(usize::try_from(crate::change::BULKY_BYTES).unwrap());
+    world.ask(Plan::change(3), &set(&key, 1));
+    world.pass_until_asked(&[0, 1]);
+    world.answer(1, Response::Forwarded(Err(HAS_RUN)));
+    world.pass(millis(250));
+    assert_eq!((world.asked(), world.reply().is_some()), (vec![0, 1], true));
+}

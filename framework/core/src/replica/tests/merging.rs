@@ -196,3 +196,25 @@ fn an_earlier_sweep_says_nothing_of_a_tombstone_that_a_repair_brings() {
     world.apply(vec![repaired.clone()]);
     assert_eq!(time_told(&mut world, &repaired), before);
 }
+
+#[test]
+fn a_repair_spares_the_swept_expiries_before_that_of_its_tombstone() {
+    let mut world = World::primary();
+    let (before, swept) = (world.now.wall, expiring("swept", 1, 10, 1_500));
+    world.apply(vec![swept.clone()]);
+    world.pass(Duration::from_secs(1));
+    world.now.wall = before;
+    let (mut repaired, mut deleted) = (expiring("lock", 1, 11, 1_501), entry("deleted", 1, 12));
+    (repaired.record.value, deleted.record.value) = (None, None);
+    world.apply(vec![repaired, deleted, expiring("live", 1, 13, 1_400)]);
+    assert_eq!(time_told(&mut world, &swept), Wall(1_500));
+}
+
+#[test]
+fn a_repaired_tombstone_does_not_vouch_for_an_earlier_one() {
+    let mut world = World::primary();
+    let mut repaired = [expiring("earlier", 1, 10, 1_500), expiring("later", 1, 11, 1_600)];
+    repaired.iter_mut().for_each(|it| it.record.value = None);
+    world.apply(repaired.to_vec());
+    assert_eq!(time_told(&mut world, &repaired[0]), world.now.wall);
+}
