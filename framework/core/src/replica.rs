@@ -25,6 +25,7 @@ mod execute;
 mod generation;
 mod hints;
 mod lapse;
+mod late;
 mod local;
 mod message;
 mod metadata;
@@ -266,7 +267,9 @@ impl ReplicaStore {
                     return Err(Refusal::NotPrimary.into());
                 }
                 self.check_room(records, Room::Reserve)?;
+                let late = self.late_among(records, from);
                 self.repair(records, self.ignored_below(from))?;
+                self.keep_late(late);
                 let mut epochs = records.iter().map(|it| it.record.freshness.version.epoch);
                 let counts = epochs.all(|epoch| self.place.counts_for(epoch));
                 match is_write.then(|| self.checked_above_any(records)).flatten() {
@@ -514,6 +517,7 @@ impl Actor for ReplicaStore {
             In::Polled(fence) => self.end_poll(now, fence, out),
             In::RolledBack(fork) => self.follow_rollback(now, &fork, out),
             In::Undefined(names) => self.set_undefined_aside(&names, out),
+            In::OldWire(is_spoken) => self.collector.has_old_member = is_spoken,
             In::Drop => self.drop_all(out),
         }
         if !self.checkpointer.is_whole() {

@@ -40,6 +40,7 @@ pub struct Health {
     /// The round trips that are not negligible, in the same order.
     round_trips: Vec<(Seat, RoundTrip)>,
     has_old_wire: bool,
+    lacks_watermarks: bool,
     added: Vec<NamespaceId>,
     trust: Trust,
     options: Options,
@@ -160,6 +161,16 @@ impl Health {
     #[must_use]
     pub fn has_old_wire(&self) -> bool {
         self.has_old_wire
+    }
+
+    /// Notes whether a member speaks no wire version with [watermarks](crate::watermarks).
+    pub(crate) fn lacking_watermarks(self, lacks_watermarks: bool) -> Self {
+        Self { lacks_watermarks, ..self }
+    }
+
+    /// Whether a member, which may be this node, is known to speak none.
+    pub(crate) fn lacks_watermarks(&self) -> bool {
+        self.lacks_watermarks
     }
 
     pub(crate) fn with_added(self, added: Vec<NamespaceId>) -> Self {

@@ -10,6 +10,9 @@ use crate::hlc::Stamp;
 use crate::id::{Epoch, NodeId};
 use crate::record::{Freshness, Version};
 
+/// The first wire version that carries watermarks.
+pub(crate) const WIRE_MIN: u32 = 3;
+
 /// A position in the order of versions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Watermark {

@@ -220,6 +220,7 @@ impl ReplicaStore {
         (own.deleted_below, own.had_registers, own.predates_merge, own.repaired) =
             Default::default();
         self.collector.marks = Watermarks::NONE;
+        self.collector.late.clear();
     }
 
     /// Notes a decided `batch` that is about to be applied, and that may not be the next of the register `n`.

@@ -24,6 +24,8 @@
 //!   that has caught up will do for agreed records (`copying.rs`).
 //! - A command touches a value that it read before the delete. The touch does nothing.
 //!
+//! A tombstone that is new to all owners may still arrive below the fence. It waits for the next collection (`late.rs`).
+//!
 //! An undecided [change](crate::change) may still bring a record below the fence. So an owner that
 //! has computed or accepted one neither adopts that fence nor becomes complete until the change is decided. It loses
 //! sight of the change if a later slot takes its place, and assumes so after a restart. The owner then waits until its
@@ -52,6 +54,7 @@ use crate::hlc::Stamp;
 use crate::id::{Epoch, Seat};
 use crate::rare::{Mark, reached};
 use crate::record::{Freshness, RecordRef};
+use crate::replica::late::Late;
 use crate::replica::{Origin, Out, ReplicaStore};
 use crate::table::HeldRecord;
 use crate::watermarks::{Watermark, Watermarks};
@@ -93,6 +96,11 @@ pub(super) struct Collector {
     pub may_lack_deletes: bool,
     /// Whether it is an heir that has ignored a touch, since it lacked the value (`copying.rs`).
     pub has_skipped_touch: bool,
+    /// The late tombstones that it is not complete for yet.
+    pub late: Late,
+    /// Whether a member's wire version has no watermarks. A sole owner then starts no collection, since that member
+    /// could get the partition, and take a touch for a write. Other owners hold a collection up if they speak it themselves.
+    pub has_old_member: bool,
     /// The key at which the removal continues, and when.
     removal: Option<(Bytes, Instant)>,
 }
@@ -166,10 +174,12 @@ impl ReplicaStore {
 
     /// Starts the grace period of the next fence, if there are tombstones above the last one.
     pub(super) fn plan_fence(&mut self, now: Now) {
+        let is_alone = || self.place.other_settled_owners().is_some_and(|it| it.count() == 0);
+        let waits = self.collector.has_old_member && is_alone();
         let Collector { marks, grace, wanted, next_fence, polled, .. } = &mut self.collector;
         let next = marks.fence.join(*wanted);
         let is_idle = next_fence.is_none() && polled.is_none();
-        if next != marks.fence && is_idle && self.place.starts_collections() {
+        if next != marks.fence && is_idle && !waits && self.place.starts_collections() {
             *next_fence = grace.map(|grace| (next, now.tick + grace));
         }
         let is_urgent = self.pressure.has_many_tombstones || marks.is_lagging();
@@ -413,6 +423,8 @@ impl ReplicaStore {
             return;
         }
         self.end_lag();
+        let late = std::mem::take(&mut self.collector.late);
+        self.keep_late(late);
         self.collector.is_unsynced = true;
         self.note_marks_and_registers();
         out.push(Out::WatermarksMoved);

@@ -2,6 +2,7 @@ mod apps;
 mod deleting;
 mod dropping;
 mod generations;
+mod late;
 mod laying_out;
 mod listing;
 mod merging;

@@ -14,11 +14,16 @@ use crate::watermarks::Watermark;
 impl ReplicaStore {
     /// The keys of `held` that are older here, or missing and not below `obsolete`.
     pub(super) fn lacking(&self, held: &[(Bytes, Freshness)], obsolete: Watermark) -> Vec<Bytes> {
-        let is_lacking = |(key, freshness): &&(Bytes, Freshness)| match self.table.get(key) {
-            Some(record) => record.freshness < *freshness,
-            None => !self.is_below(key, *freshness, obsolete),
-        };
-        held.iter().filter(is_lacking).map(|(key, _)| key.clone()).collect()
+        let lacking = held.iter().filter(|(key, freshness)| self.lacks(key, *freshness, obsolete));
+        lacking.map(|(key, _)| key.clone()).collect()
+    }
+
+    /// The same for one record.
+    pub(super) fn lacks(&self, key: &[u8], freshness: Freshness, obsolete: Watermark) -> bool {
+        match self.table.get(key) {
+            Some(record) => record.freshness < freshness,
+            None => !self.is_below(key, freshness, obsolete),
+        }
     }
 
     /// Builds the request to a peer for `wanted`.

@@ -17,6 +17,7 @@ use crate::reconfiguration::witness::{Trust, Verdict};
 use crate::refusal::Refusal;
 use crate::ring::Ring;
 use crate::view::{Health, View};
+use crate::watermarks;
 
 /// The inputs of a node's control actor.
 #[derive(Debug)]
@@ -144,6 +145,7 @@ pub struct Control {
     told: Option<Arc<Ring>>,
     /// Whether a member speaks no wire version with changes.
     has_old_wire: bool,
+    lacks_watermarks: bool,
     /// What the shards were told about their disk.
     trust: Trust,
     /// The options that the shards were told.
@@ -162,6 +164,7 @@ impl Control {
             keeps_records: false,
             told: None,
             has_old_wire: false,
+            lacks_watermarks: false,
             trust: Trust::default(),
             options: settings.options.clone(),
             reconfigurator: Reconfigurator::new(settings),
@@ -190,6 +193,7 @@ impl Control {
     pub fn view_of_shards(&self) -> View {
         let health = Health::clone(&self.view.health).with_trust(self.trust.clone());
         let health = health.with_options(self.options.clone());
+        let health = health.lacking_watermarks(self.lacks_watermarks);
         let added = self.told.iter().flat_map(|ring| self.reconfigurator.added(ring));
         let health = health.with_added(added.map(|name| NamespaceId::of(name)).collect());
         let health = if self.has_old_wire { health.with_old_wire() } else { health };
@@ -301,6 +305,9 @@ impl Control {
             let known = self.reconfigurator.known();
             let is_old = self.view.ring.iter().any(|it| known.with_old_wire(it).next().is_some());
             has_changed |= is_old != std::mem::replace(&mut self.has_old_wire, is_old);
+            let has_older = |it| known.with_wire_below(it, watermarks::WIRE_MIN).next().is_some();
+            let lacks = is_old && self.view.ring.as_deref().is_some_and(has_older);
+            has_changed |= lacks != std::mem::replace(&mut self.lacks_watermarks, lacks);
         }
         let verdict = match self.trust.verdict {
             // The shards leave this state under the ring that ends it.

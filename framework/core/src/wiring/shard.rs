@@ -53,6 +53,8 @@ pub struct Shard {
     replica_counts: BTreeSet<u8>,
     transfers: transfer::Settings,
     ring: Option<Arc<Ring>>,
+    /// Whether its replicas were told that a member's wire version has no watermarks.
+    lacks_watermarks: bool,
 
     coordinator: Coordinator,
     replicas: LocalReplicas,
@@ -118,6 +120,7 @@ impl Shard {
             apps: apps.clone(),
             defined_at: Epoch::NONE,
             ring: None,
+            lacks_watermarks: false,
             coordinator: Coordinator::new(seat, run, actor, coordinator, apps)
                 .among(shards)
                 .hearing_of_own(persistence.is_on())
@@ -239,6 +242,10 @@ impl Shard {
                 None if self.persistence.is_restored() => self.doubt_all(ring),
                 None => {}
             }
+        }
+        let lacks = view.health.lacks_watermarks();
+        if std::mem::replace(&mut self.lacks_watermarks, lacks) != lacks {
+            self.tell_all_replicas(|| replica::In::OldWire(lacks));
         }
         self.take_trust(view.health.trust());
         self.follow_undefined();

@@ -426,6 +426,7 @@ fn is_about_moves(input: &replica::In) -> bool {
         | replica::In::Merge { .. }
         | replica::In::Pulled { .. }
         | replica::In::Polled(_)
+        | replica::In::OldWire(_)
         | replica::In::Leads(_) => false,
     }
 }
