@@ -234,23 +234,31 @@ impl<'a, S: Subject> Runner<'a, S> {
         self.switch_on(|mark| mark == Mark::ProposedOutOfTurn);
         self.world.hold_wishes(true);
         self.world.found();
+        // Later faults are drawn for a founded cluster, so they wait for a slow founding.
+        if self.plan.faults.iter().all(|it| it.at >= self.founding()) {
+            self.timetable.hold();
+        }
         let within = self.founded_within();
         self.drive_until(within, |run| run.world.is_whole())?;
         liveness::check_whole(&self.world, within)?;
         self.world.hold_wishes(false);
+        self.timetable.release(&mut self.world);
         Ok(())
     }
 
     /// How long founding may take: the time allowed for healing, counted from the last fault that
     /// may obstruct the founding.
     fn founded_within(&self) -> Duration {
-        // Rival proposers delay the founding, so more faults may overlap it.
-        let has_rivals = self.plan.switches.contains_key(&Mark::ProposedOutOfTurn);
-        let amid = if has_rivals { Time::ZERO + FOUNDED_WITHIN } else { FOUNDING };
-        let faults = self.plan.faults.iter().filter(|it| it.at < amid);
+        let faults = self.plan.faults.iter().filter(|it| it.at < self.founding());
         let ends = faults.filter(|it| it.fault.kind().is_healed()).map(|it| it.at + it.lasts);
         let end = ends.max().map(|end| end.since(Time::ZERO) + liveness::WHOLE_WITHIN);
         end.unwrap_or(FOUNDED_WITHIN)
+    }
+
+    /// Faults before this time may overlap the founding. Rival proposers delay it.
+    fn founding(&self) -> Time {
+        let has_rivals = self.plan.switches.contains_key(&Mark::ProposedOutOfTurn);
+        if has_rivals { Time::ZERO + FOUNDED_WITHIN } else { FOUNDING }
     }
 
     /// From now on, forces only those of the plan's rare branches that `is_on` selects.

@@ -15,6 +15,8 @@ pub struct Timetable {
     /// The number of its first alarm.
     first: u64,
     spans: Vec<(Kind, RangeInclusive<Time>)>,
+    /// The alarms that have rung since it was told to hold them.
+    held: Option<Vec<u64>>,
 }
 
 /// A fault is **due** until its start time. Some faults then **wait** for an activity. A fault is
@@ -35,7 +37,7 @@ impl Timetable {
     #[must_use]
     pub fn new(faults: Vec<Scheduled>) -> Self {
         let states = vec![FaultState::Due; faults.len()];
-        Self { faults, states, first: 0, spans: Vec::new() }
+        Self { faults, states, first: 0, spans: Vec::new(), held: None }
     }
 
     /// Sets the alarms for the start and end of each fault.
@@ -48,8 +50,21 @@ impl Timetable {
         }
     }
 
+    /// Begins and ends no fault until [`Self::release`].
+    pub(crate) fn hold(&mut self) {
+        self.held.get_or_insert_default();
+    }
+
+    /// Takes the alarms that it has held.
+    pub(crate) fn release(&mut self, world: &mut World) {
+        self.held.take().into_iter().flatten().for_each(|alarm| self.take_alarm(alarm, world));
+    }
+
     /// Begins or ends the fault of `alarm`, which is relative to the timetable's first alarm.
     pub fn take_alarm(&mut self, alarm: u64, world: &mut World) {
+        if let Some(held) = &mut self.held {
+            return held.push(alarm);
+        }
         let at = usize::try_from(alarm / 2).expect("one of this timetable's alarms");
         match (self.states[at], alarm % 2) {
             (FaultState::Due, 0) => match self.faults[at].during {
