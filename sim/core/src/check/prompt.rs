@@ -12,7 +12,8 @@
 //! on time. The disk of the node that took the call does not matter if enough others are available.
 //! A command run by the primary needs all owners, because a new primary first copies the
 //! acknowledged writes from each. A node that does not own the key tries the owners in turn. One of
-//! them may be silent; the others must also be available to each other.
+//! them may be silent; the others must also be available to each other. A write that takes effect
+//! only once is forwarded to one owner, so then none may be silent.
 //!
 //! Where there are changes, a majority of the owners must be available to each other, and to the node
 //! that took the call. A command run by the primary is a change only in an agreed namespace.
@@ -150,10 +151,17 @@ fn has_quorum(world: &World, ended: &EndedCommand<'_>) -> bool {
     let is_with_one = plan.kind == Kind::Write
         && (world.was_superseded(*node, *invoked) || world.handed_on_untimed(*node, *invoked));
     // A write that takes effect only once goes to one owner.
-    let is_with_one = is_with_one || matches!(plan.kind, Kind::Led | Kind::Clocked);
+    let is_once = matches!(plan.kind, Kind::Led | Kind::Clocked);
+    let is_with_one = is_with_one || is_once;
+    let is_near =
+        |it: &&NodeIndex| world.was_there(**it, since) && world.were_linked(*node, **it, since);
+    // An owner that cannot read its disk forwards it like any other node, and cannot tell which owner is silent.
+    let is_forwarded =
+        is_once && world.cluster().cache_bytes_max.is_some() && !world.was_there(*node, since);
+    if is_forwarded && !owners.iter().filter(|it| *it != node).all(|it| is_near(&it)) {
+        return false;
+    }
     if world.has_changes() && !(plan.kind == Kind::Primary && world.needs_primary(*key)) {
-        let is_near =
-            |it: &&NodeIndex| world.was_there(**it, since) && world.were_linked(*node, **it, since);
         let near: Vec<_> = owners.iter().filter(is_near).collect();
         let are_linked =
             |one: &&NodeIndex| near.iter().all(|other| world.were_linked(**one, **other, since));

@@ -55,6 +55,7 @@ pub fn marked_complete(node: NodeIndex, partition: PartitionId) -> Violation {
 }
 
 /// The violation of a replica that finds itself behind what was collected, on a disk that was never rolled back.
+/// One that was filled in a wire version without watermarks is behind, and rightly recovers after its upgrade.
 #[must_use]
 pub fn counted(node: NodeIndex, partition: PartitionId) -> Violation {
     let text = format!(

@@ -1,7 +1,8 @@
 //! What checkers need to know of the exchange, and of the collection of tombstones.
 
-use peer_ring_core::id::PartitionId;
+use peer_ring_core::id::{PartitionId, Seat};
 use peer_ring_core::key::{Key, Partitions};
+use peer_ring_core::peer::{Body, Message, Response};
 use peer_ring_core::replica::{TableStats, Watermark};
 use peer_ring_proto::WireVersion;
 
@@ -23,6 +24,20 @@ impl World {
         let mut lives = self.nodes.iter().filter_map(|node| node.life.as_ref());
         !self.cluster.transfers.exchange_every.is_zero()
             && lives.all(|life| life.wire.max >= WireVersion::V3.number())
+    }
+
+    /// Notes if `message` is a page whose collection the wire version of `from` or `to` cannot carry.
+    pub(super) fn look_at_page(&mut self, from: NodeIndex, to: Seat, message: &Message) {
+        if let Body::Response { response: Response::Copied { marks: Some(page), .. }, .. } =
+            &message.body
+            && page.marks.collected != Watermark::NONE
+            && let Some(to) = self.by_seat.get(&to).copied()
+        {
+            let is_old =
+                |node: NodeIndex| self.nodes[node.at()].wire.max < WireVersion::V3.number();
+            let is_dropped = is_old(from) || is_old(to);
+            self.nodes[to.at()].has_missed_collection |= is_dropped;
+        }
     }
 
     /// The highest watermark up to which an owner has ever collected the tombstones at `key`.

@@ -81,6 +81,8 @@ pub struct Node {
     pub kept_again_at: Option<Time>,
     /// Whether its disk was ever put back to a snapshot.
     pub is_rolled_back: bool,
+    /// Whether it was sent a page of a collected partition in a wire version that has no watermarks.
+    pub has_missed_collection: bool,
     /// An earlier state of its disk.
     pub snapshot: Option<Disk>,
     /// The identity of its votes in the snapshot that it was last put back to, if witnesses know better.
@@ -157,6 +159,7 @@ impl Node {
             unkept: None,
             kept_again_at: None,
             is_rolled_back: false,
+            has_missed_collection: false,
             snapshot: None,
             refuted_vote: None,
             full_until: None,

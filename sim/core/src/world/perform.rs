@@ -88,6 +88,7 @@ impl World {
                 }
                 ShardOut::Send { to, message } => {
                     self.look_at_write(node, index, &message);
+                    self.look_at_page(node, to, &message);
                     if let Err(Unsent { request: Some(id) }) = self.send(node, to, &message) {
                         let bounced = ShardIn::Undelivered { to, id, may_have_arrived: false };
                         self.bounce(node, index, bounced);
@@ -105,6 +106,7 @@ impl World {
                 ShardOut::Lost(partition, Loss::Unchecked) => self.note_unchecked(partition),
                 ShardOut::Lost(..) => {}
                 ShardOut::RolledBack(_) if self.nodes[node.at()].is_rolled_back => {}
+                ShardOut::RolledBack(_) if self.nodes[node.at()].has_missed_collection => {}
                 ShardOut::RolledBack(partition) => {
                     self.wrong_step
                         .get_or_insert(crate::check::recovering::counted(node, partition));
