@@ -41,12 +41,13 @@ pub struct RemoteNode {
 }
 
 impl RemoteNode {
-    /// The node's settings. This request is not retried, so a wrong address is reported at once.
+    /// The node's settings. Only a node that is not ready is asked again, so a wrong address is reported at once.
     pub async fn settings(&self) -> Result<StoreSettings, CommandFailure> {
         let address = &self.whom.address;
         let answer = self.whom.client().get("/v1/backup").await.map_err(AskError::into_failure)?;
         match answer.status {
             200 => Ok(read(&answer.body)?),
+            503 => self.ask("GET", "/v1/backup", &[], json).await,
             404 => Err(anyhow!(
                 "{address} does not support backups; is it an older release, or without the store?"
             )

@@ -49,15 +49,17 @@ pub(super) fn router() -> Router<Arc<Api>> {
         .route("/v1/restore/{namespace}/{keys}", post(restore))
 }
 
-async fn settings(State(api): State<Arc<Api>>, by: By) -> Json<StoreSettings> {
+async fn settings(State(api): State<Arc<Api>>, by: By) -> Result<Json<StoreSettings>, Problem> {
+    // Without a ring, the node knows only the namespaces of its file.
+    api.handle.view().ring.as_ref().ok_or(Failure::NotReady)?;
     let store = api.handle.current_app();
     let names = || store.namespaces().names().map(str::to_owned);
-    Json(StoreSettings {
+    Ok(Json(StoreSettings {
         namespaces: names().collect(),
         read_only: names().filter(|name| !by.has(Rights::WRITE, name)).collect(),
         key_bytes_max: api.limits.key_bytes_max,
         value_bytes_max: api.limits.value_bytes_max,
-    })
+    }))
 }
 
 async fn namespaces(

@@ -277,12 +277,12 @@ impl Api {
         Ok((target, Query::read(uri.query(), known)?))
     }
 
-    /// The client of the namespace `name`. A node that is not ready may not know yet that it exists.
+    /// The client of the namespace `name`. A node that is not ready, or is cut off, may not know yet that it exists.
     pub fn client_in(&self, name: &str) -> Result<KvClient, Problem> {
         let find = || self.client.clone().namespace(name);
         match find() {
             Ok(client) => Ok(client),
-            Err(_) if !self.handle.is_ready() => Err(Failure::NotReady.into()),
+            Err(_) if self.handle.can_serve().is_err() => Err(Failure::NotReady.into()),
             // It may have become ready just now.
             Err(_) => Ok(find()?),
         }

@@ -28,7 +28,8 @@ async fn a_node_that_waits_for_its_peers_is_loading() {
         assert_eq!(redis.ask("PING"), "+PONG");
         assert!(redis.ask("INFO persistence").contains("\\r\\nloading:1\\r\\n"));
         // Its ring may have namespaces that its file lacks.
-        for path in ["/v1/kv/default/k", "/v1/kv/other/k", "/v1/kv/other", "/v1/queues/other"] {
+        let others = ["/v1/kv/other/k", "/v1/kv/other", "/v1/queues/other", "/v1/backup"];
+        for path in ["/v1/kv/default/k"].into_iter().chain(others) {
             let told = raw::get(http, path);
             assert_eq!((told.status, &told.code()[..]), (503, "not_ready"), "{path}");
             assert_eq!(told.header("retry-after"), Some("1"));
