@@ -174,7 +174,9 @@ impl OrderArgs {
             tokio::time::sleep(LOOK_EVERY).await;
             report = self.look().await?;
         }
+        // A cancel may have ended another change, which came first.
         if let Some(epoch) = since
+            && !report.as_ref().is_some_and(|it| is_met(patch, it))
             && self.is_cancelled_since(epoch).await?
         {
             return Err(anyhow!("the change of {name} was given up")).or_exit(Exit::Failed);
@@ -209,6 +211,13 @@ impl OrderArgs {
     fn path(&self) -> String {
         format!("/v1/namespaces/{}", http::segment(&self.name))
     }
+}
+
+/// Whether `patch` gives settings, and the namespace of `report` has them all.
+fn is_met(patch: Patch, report: &NamespaceReport) -> bool {
+    let (given, shown) = (serde_json::json!(patch), serde_json::json!(report));
+    let mut given = given.as_object().into_iter().flatten();
+    patch != Patch::default() && given.all(|(name, value)| shown[name] == *value)
 }
 
 fn table(namespaces: &[NamespaceReport]) -> String {

@@ -222,6 +222,38 @@ fn a_new_namespace_with_more_owners_than_the_ring_is_changing_until_it_has_them(
 }
 
 #[test]
+fn a_creation_that_waits_outlasts_the_cancel_of_another_change() {
+    let mut cluster = running(4, "");
+    cluster.kill(3);
+    let split = "ring apply --partitions 32";
+    until(split, PATIENCE, || try_order(&cluster, split).0 == Some(0));
+    let address = cluster.http(0).to_string();
+    let create = ["namespace", "create", "four", "-n", "4", "--address", &address];
+    std::thread::scope(|scope| {
+        let created = scope.spawn(|| run(&create));
+        until("it is ordered", PATIENCE, || {
+            cluster.client(0).get("/v1/namespaces/four").unwrap().status == 200
+        });
+        until("it is given up", PATIENCE, || {
+            try_order(&cluster, "ring cancel").1.contains("given up")
+        });
+        launch(&mut cluster, 3);
+        let (code, said) = created.join().unwrap();
+        assert_eq!(code, Some(0), "{said}");
+    });
+    assert_eq!(json(&cluster, 0, "/v1/namespaces/four")["n"], 4);
+}
+
+#[test]
+fn a_node_that_is_cut_off_denies_no_namespace() {
+    let mut cluster = running(3, "");
+    let status = |cluster: &Growing| cluster.client(0).get("/v1/kv/other/k").unwrap().status;
+    assert_eq!(status(&cluster), 404);
+    (1..3).for_each(|at| cluster.kill(at));
+    until("it doubts", PATIENCE, || status(&cluster) == 503);
+}
+
+#[test]
 fn a_listing_that_spans_a_switch_misses_no_key() {
     let cluster = running(1, "");
     let mut http = cluster.client(0);
