@@ -52,10 +52,10 @@ pub enum Failure {
         /// The key's partition.
         partition: u16,
     },
-    /// The node has just started and has no ring yet, the ring lacks the namespace of a new app, or the disks of the
-    /// owners have stalled. Nothing happened.
+    /// The node has just started and has no ring yet, it is cut off and may have an old one, the ring lacks the namespace
+    /// of a new app, or the disks of the owners have stalled. Nothing happened.
     #[error(
-        "not ready: this node has no ring yet, the ring lacks a new app, or the disks of the owners have stalled"
+        "not ready: this node has no ring yet or is cut off, the ring lacks a new app, or the disks of the owners have stalled"
     )]
     NotReady,
     /// The replica that must run the command is still recovering. Nothing happened.

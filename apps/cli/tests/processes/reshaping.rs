@@ -247,10 +247,11 @@ fn a_creation_that_waits_outlasts_the_cancel_of_another_change() {
 #[test]
 fn a_node_that_is_cut_off_denies_no_namespace() {
     let mut cluster = running(3, "");
-    let status = |cluster: &Growing| cluster.client(0).get("/v1/kv/other/k").unwrap().status;
-    assert_eq!(status(&cluster), 404);
+    let paths = ["/v1/kv/other/k", "/v1/pubsub/watch/other", "/v1/backup"];
+    let statuses = |cluster: &Growing| paths.map(|it| cluster.client(0).get(it).unwrap().status);
+    assert_eq!(statuses(&cluster), [404, 404, 200]);
     (1..3).for_each(|at| cluster.kill(at));
-    until("it doubts", PATIENCE, || status(&cluster) == 503);
+    until("it doubts", PATIENCE, || statuses(&cluster) == [503; 3]);
 }
 
 #[test]

@@ -50,8 +50,8 @@ pub(super) fn router() -> Router<Arc<Api>> {
 }
 
 async fn settings(State(api): State<Arc<Api>>, by: By) -> Result<Json<StoreSettings>, Problem> {
-    // Without a ring, the node knows only the namespaces of its file.
-    api.handle.view().ring.as_ref().ok_or(Failure::NotReady)?;
+    // A node that is starting or cut off may not know all namespaces.
+    api.handle.can_serve().or(Err(Failure::NotReady))?;
     let store = api.handle.current_app();
     let names = || store.namespaces().names().map(str::to_owned);
     Ok(Json(StoreSettings {

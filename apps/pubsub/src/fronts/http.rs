@@ -159,14 +159,12 @@ async fn watch(
 
 fn find(pubsub: &PubSub, name: &str) -> Result<Namespace, Problem> {
     let handle = &pubsub.0.handle;
-    if handle.view().ring.is_none() {
+    let find = || handle.current_app().namespaces().find(name);
+    // A node that is starting or cut off may not know that it exists.
+    if handle.view().ring.is_none() || find().is_none() && handle.can_serve().is_err() {
         return Err(WatchError::Unanswered(peer_ring::Failure::NotReady).into());
     }
-    handle
-        .current_app()
-        .namespaces()
-        .find(name)
-        .ok_or_else(|| Problem::NoNamespace(name.to_owned()))
+    find().ok_or_else(|| Problem::NoNamespace(name.to_owned()))
 }
 
 /// The stamp in a version or an entity tag.
