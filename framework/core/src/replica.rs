@@ -269,7 +269,9 @@ impl ReplicaStore {
                 self.check_room(records, Room::Reserve)?;
                 let late = self.late_among(records, from);
                 self.repair(records, self.ignored_below(from))?;
-                self.keep_late(late);
+                if !late.is_empty() {
+                    self.keep_late(late);
+                }
                 let mut epochs = records.iter().map(|it| it.record.freshness.version.epoch);
                 let counts = epochs.all(|epoch| self.place.counts_for(epoch));
                 match is_write.then(|| self.checked_above_any(records)).flatten() {
@@ -402,6 +404,9 @@ impl ReplicaStore {
             self.pulls.clear();
             self.restart_acceptor();
             self.begin_closing(now, out);
+            if before.is_none() {
+                self.recall_late();
+            }
             self.restart_collector(now, out);
             if was_orphaned && !self.is_orphaned() {
                 reached(Mark::DrainStopped);
@@ -517,7 +522,7 @@ impl Actor for ReplicaStore {
             In::Polled(fence) => self.end_poll(now, fence, out),
             In::RolledBack(fork) => self.follow_rollback(now, &fork, out),
             In::Undefined(names) => self.set_undefined_aside(&names, out),
-            In::OldWire(is_spoken) => self.collector.has_old_member = is_spoken,
+            In::OldWire(is_spoken) => self.collector.note_old_member(is_spoken),
             In::Drop => self.drop_all(out),
         }
         if !self.checkpointer.is_whole() {

@@ -96,11 +96,11 @@ pub(super) struct Collector {
     pub may_lack_deletes: bool,
     /// Whether it is an heir that has ignored a touch, since it lacked the value (`copying.rs`).
     pub has_skipped_touch: bool,
-    /// The late tombstones that it is not complete for yet.
+    /// The late tombstones that the fence still covers.
     pub late: Late,
     /// Whether a member's wire version has no watermarks. A sole owner then starts no collection, since that member
     /// could get the partition, and take a touch for a write. Other owners hold a collection up if they speak it themselves.
-    pub has_old_member: bool,
+    has_old_member: bool,
     /// The key at which the removal continues, and when.
     removal: Option<(Bytes, Instant)>,
 }
@@ -125,6 +125,11 @@ impl Collector {
     /// Has the watermarks raised to `mark`, if this replica starts collections.
     pub fn want(&mut self, mark: Watermark) {
         self.wanted = self.wanted.join(mark);
+    }
+
+    /// Notes whether a member's wire version has no watermarks, and has the next fence planned again.
+    pub fn note_old_member(&mut self, is_there: bool) {
+        (self.has_old_member, self.next_fence, self.polled) = (is_there, None, None);
     }
 
     /// The watermarks that its own writes go by. They include a fence that it holds back: other owners may enforce that.

@@ -4,8 +4,11 @@
 //! its successor was stamped. The other owners may be complete without such a tombstone. If it were collected, their value
 //! would come back. So the replica touches it up to the fence, and it lasts until the next collection.
 //!
-//! The replica does that once it is complete past the tombstone. Until then, another owner may have a later touch of the
-//! same version, which this one would outrank.
+//! The touch goes only as far as the replica is complete. Beyond that, another owner may have a touch of the same version,
+//! which this one would outrank.
+
+use std::collections::BTreeMap;
+use std::ops::ControlFlow;
 
 use bytes::Bytes;
 
@@ -16,35 +19,66 @@ use crate::replica::{Origin, ReplicaStore};
 use crate::watermarks::Watermark;
 
 /// Late tombstones, by their keys.
-pub(super) type Late = Vec<(Bytes, Freshness)>;
+pub(super) type Late = BTreeMap<Bytes, Freshness>;
 
 impl ReplicaStore {
     /// The late tombstones among the `records` of `sender`, which are about to be merged. An owner's untouched tombstones
-    /// are not late, and neither are agreed or expired ones: some owner had them before it knew the fence.
+    /// are not late: it had them before it knew the fence.
     pub(super) fn late_among(&self, records: &[Entry], sender: Origin) -> Late {
         let is_outsider = || matches!(sender, Origin::Peer(seat) if !self.place.has_replica(seat));
-        let is_late = |Entry { key, record: Record { freshness, value } }: &&Entry| {
-            value.is_none()
-                && self.collector.marks.fence.covers(*freshness)
+        let mut late = Late::new();
+        for Entry { key, record: Record { freshness, value } } in records {
+            if value.is_none()
+                && self.may_be_late(key, *freshness)
                 && (freshness.touched != Stamp::ZERO || is_outsider())
-                && freshness.expiry().is_none()
-                && !self.is_agreed(key)
                 && self.lacks(key, *freshness, self.ignored_below(sender))
-        };
-        records.iter().filter(is_late).map(|it| (it.key.clone(), it.record.freshness)).collect()
-    }
-
-    /// Touches those of the `late` tombstones that the replica is complete for, and notes the others.
-    pub(super) fn keep_late(&mut self, late: Late) {
-        let marks = self.collector.marks;
-        for (key, freshness) in late {
-            if !self.limit(&key, marks.complete).covers(freshness) {
-                self.collector.late.push((key, freshness));
-            } else if self.table.get(&key).is_none_or(|held| held.freshness <= freshness) {
-                let freshness = Freshness { touched: marks.fence.stamp, ..freshness };
-                let entry = Entry { key, record: Record { freshness, value: None } };
-                self.store_fresher(&[entry], Watermark::NONE);
+            {
+                late.insert(key.clone(), *freshness);
             }
         }
+        late
+    }
+
+    /// Takes all loaded or inherited tombstones for late that may be, since it no longer knows which are.
+    pub(super) fn recall_late(&mut self) {
+        let (marks, mut late) = (self.collector.marks, Late::new());
+        if self.place.has_caught_up() && (marks.complete < marks.fence || marks.is_lagging()) {
+            self.table.scan_tombstones(b"", &mut |key, held| {
+                if self.may_be_late(key, held.freshness)
+                    && !self.limit(key, marks.complete).covers(held.freshness)
+                {
+                    late.insert(Bytes::copy_from_slice(key), held.freshness);
+                }
+                ControlFlow::Continue(())
+            });
+        }
+        self.collector.late = late;
+    }
+
+    /// Touches the `late` tombstones as far as the replica is complete, and notes those that the fence still covers.
+    pub(super) fn keep_late(&mut self, late: Late) {
+        let marks = self.collector.marks;
+        for (key, mut freshness) in late {
+            if self.table.get(&key).is_some_and(|held| held.freshness > freshness) {
+                continue;
+            }
+            let complete = self.limit(&key, marks.complete);
+            if complete.covers(freshness) {
+                freshness.touched = complete.stamp;
+                let record = Record { freshness, value: None };
+                self.store_fresher(&[Entry { key: key.clone(), record }], Watermark::NONE);
+            }
+            if marks.fence.covers(freshness) {
+                self.collector.late.insert(key, freshness);
+            }
+        }
+    }
+
+    /// Whether the fence covers this tombstone. Agreed ones reach a majority first, and an expired one has the
+    /// version of a value that may have been touched since.
+    fn may_be_late(&self, key: &[u8], tombstone: Freshness) -> bool {
+        self.collector.marks.fence.covers(tombstone)
+            && tombstone.expiry().is_none()
+            && !self.is_agreed(key)
     }
 }

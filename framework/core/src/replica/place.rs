@@ -35,6 +35,7 @@ use crate::ring::{Reason, Ring};
 use crate::storage::PersistedPlace;
 
 /// No record has this replica count. A persisted place has it if the replica had caught up under the ring of a recovery.
+/// Its counts then end at the number of owners, which stands for all higher ones.
 const HEARD: u8 = 0;
 
 /// A replica's role.
@@ -57,6 +58,8 @@ pub(super) struct ReplicaPlace {
     node: NodeId,
     /// Whether the node restarted with its records.
     is_restored: bool,
+    /// The number of owners that it had caught up among, if it was restored with [`HEARD`].
+    heard_among: Option<u8>,
     /// Whether it is a target that may hold obsolete records from an earlier time as an owner.
     has_leftovers: bool,
     /// Whether the replica has entered a generation that begins with this layout.
@@ -81,6 +84,7 @@ impl ReplicaPlace {
             seat,
             node,
             is_restored: false,
+            heard_among: None,
             has_leftovers: false,
             begins_generation: false,
             ring: None,
@@ -96,8 +100,13 @@ impl ReplicaPlace {
 
     /// Restores the state from before a restart with records. The replica resumes as if after a
     /// pause, except that other nodes may have led meanwhile.
-    pub fn restore(&mut self, place: PersistedPlace) {
+    pub fn restore(&mut self, mut place: PersistedPlace) {
         self.is_restored = true;
+        let highest = (1..=REPLICAS_MAX).rfind(|n| place.caught_up.contains(*n));
+        self.heard_among = highest.filter(|_| place.caught_up.contains(HEARD));
+        if let Some(owners) = self.heard_among {
+            place.caught_up = place.caught_up.and(ReplicaCounts::such_that(|n| n > owners));
+        }
         self.inherit(place);
     }
 
@@ -123,8 +132,11 @@ impl ReplicaPlace {
         let caught_up = if is_early { ReplicaCounts::ALL } else { self.caught_up };
         // Counts that exclude this position must not carry over to a future position.
         let mut caught_up = caught_up.without(self.not_its());
-        if !caught_up.is_none() && self.ring().is_some_and(|ring| self.may_have_shrunk(ring)) {
-            caught_up = caught_up.and(ReplicaCounts::only(HEARD));
+        if let Some(owners) = self.ring().and_then(|ring| self.shrunk_to(ring))
+            && caught_up.contains(owners)
+        {
+            caught_up =
+                ReplicaCounts::such_that(|n| n == HEARD || n <= owners && caught_up.contains(n));
         }
         PersistedPlace {
             is_owner: matches!(self.role, Role::Owner { .. }),
@@ -193,7 +205,7 @@ impl ReplicaPlace {
     fn is_shrunk_by(&self, next: &Ring) -> bool {
         let Some(ring) = self.ring() else {
             // The node may have kept the ring, and stopped before the replica had heard of it.
-            return self.may_have_shrunk(next) && !self.caught_up.contains(HEARD);
+            return self.shrunk_to(next).is_some_and(|owners| self.heard_among != Some(owners));
         };
         let owners = next.owners(self.partition, next.replicas());
         let has_joined = ring.targets(self.partition, ring.target_replicas()) == Some(owners)
@@ -204,9 +216,12 @@ impl ReplicaPlace {
             && !(ring.has_generations() && next.has_generations())
     }
 
-    /// Whether `ring` is that of a recovery, and could have shrunk the partition.
-    fn may_have_shrunk(&self, ring: &Ring) -> bool {
-        ring.reason() == Reason::Recovered && !ring.has_generations() && self.is_short_in(ring)
+    /// The number of owners, if `ring` is that of a recovery that could have shrunk the partition.
+    fn shrunk_to(&self, ring: &Ring) -> Option<u8> {
+        if ring.reason() != Reason::Recovered || ring.has_generations() || !self.is_short_in(ring) {
+            return None;
+        }
+        ring.owners(self.partition, ring.replicas()).len().try_into().ok()
     }
 
     /// Whether the partition has several owners in `ring`, but fewer than it is to have.

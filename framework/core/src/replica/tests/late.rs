@@ -97,11 +97,109 @@ fn a_sole_owner_collects_nothing_while_a_member_speaks_an_old_wire() {
     let mut world = World::new(sample::seat("a"), NodeId::default(), Arc::clone(&ring));
     world.store.collect_after(Some(grace));
     world.tell(In::Ring(ring));
-    world.tell(In::OldWire(true));
     world.take_from(0, tombstone(freshness(20)));
+    world.tell(In::OldWire(true));
     world.pass(grace);
     assert_eq!(world.held(), Some(freshness(20)));
     world.tell(In::OldWire(false));
     world.pass(grace);
     assert_eq!(world.held(), None);
+}
+
+#[test]
+fn an_owner_among_others_raises_the_fence_while_a_member_speaks_an_old_wire() {
+    let (mut world, grace) = (World::primary(), Duration::from_secs(1));
+    world.store.collect_after(Some(grace));
+    world.tell(In::OldWire(true));
+    world.take_from(OWNER, tombstone(freshness(20)));
+    world.pass(grace);
+    assert!(world.store.watermarks().fence.covers(freshness(20)));
+}
+
+#[test]
+fn a_value_that_a_former_owner_hands_over_below_the_fence_stays() {
+    let mut world = World::fenced();
+    world.take_from(FORMER_OWNER, entry("k", 2, 20));
+    world.collect_upto(fence());
+    assert_eq!(world.read("k"), Some(2));
+}
+
+#[test]
+fn a_tombstone_above_the_fence_is_not_late() {
+    let (mut world, above) = (World::fenced(), freshness(60));
+    world.take_from(FORMER_OWNER, tombstone(above));
+    world.collect_upto(Watermark::past(above));
+    assert_eq!(world.held(), None);
+}
+
+#[test]
+fn a_former_owners_tombstone_is_not_late_if_it_replaces_nothing() {
+    let mut world = World::primary();
+    world.raise(Watermarks { fence: fence(), ..Watermarks::NONE });
+    world.take_from(FORMER_OWNER, tombstone(freshness(20)));
+    world.collect_upto(fence());
+    assert_eq!(world.held(), None);
+}
+
+#[test]
+fn an_agreed_tombstone_is_not_late() {
+    let mut world = World::fenced();
+    let agreed = world.ring.agree_on(Wall::default(), [sample::APP.to_owned()].into());
+    world.ring = Arc::new(agreed);
+    world.tell(In::Ring(Arc::clone(&world.ring)));
+    world.store.checkpointer.provenance.had_registers = true;
+    world.take_from(FORMER_OWNER, tombstone(freshness(20)));
+    world.collect_upto(fence());
+    assert_eq!(world.held(), None);
+}
+
+#[test]
+fn a_late_tombstone_is_touched_as_soon_as_the_replica_is_complete() {
+    let (mut world, late) = (World::fenced(), freshness(20));
+    world.take_from(FORMER_OWNER, tombstone(late));
+    world.raise(Watermarks { fence: fence(), complete: fence(), ..Watermarks::NONE });
+    assert_eq!(world.held(), Some(Freshness { touched: fence().stamp, ..late }));
+}
+
+#[test]
+fn a_late_tombstone_waits_for_a_lapsed_owner() {
+    let (mut world, late) = (World::fenced(), freshness(20));
+    world.take_from(FORMER_OWNER, tombstone(late));
+    let marks = Watermarks { fence: fence(), complete: fence(), ..Watermarks::NONE };
+    world.raise(marks.lagging(Epoch(1), Watermark::NONE));
+    assert_eq!(world.held(), Some(late));
+}
+
+#[test]
+fn a_late_tombstone_goes_with_the_records() {
+    let mut world = World::fenced();
+    world.take_from(FORMER_OWNER, tombstone(freshness(20)));
+    world.store.clear();
+    world.collect_upto(fence());
+    assert_eq!(world.held(), None);
+}
+
+#[test]
+fn a_late_tombstone_follows_the_completion_up_to_the_fence() {
+    let (late, next) = (freshness(20), Watermark::past(freshness(100)));
+    let mut world = World::fenced();
+    world.raise(Watermarks { fence: next, complete: fence(), ..Watermarks::NONE });
+    world.take_from(FORMER_OWNER, tombstone(late));
+    assert_eq!(world.held(), Some(Freshness { touched: fence().stamp, ..late }));
+    world.collect_upto(next);
+    assert_eq!(world.held(), Some(Freshness { touched: next.stamp, ..late }));
+    assert!(world.store.collector.late.is_empty());
+}
+
+#[test]
+fn a_tombstone_stays_late_through_a_restart() {
+    let (before, late) = (World::fenced(), tombstone(freshness(20)));
+    let mut world = World::new(before.store.seat, NodeId::default(), Arc::clone(&before.ring));
+    world.store.restore(before.store.place.persisted());
+    let value = Some(before.store.metadata().encode(Vec::new()).into());
+    world.store.load(Watermarks::KEY, Record { freshness: Freshness::NONE, value }.view());
+    world.store.load(&late.key, late.record.view());
+    world.tell(In::Ring(before.ring));
+    world.collect_upto(fence());
+    assert_eq!(world.held(), Some(Freshness { touched: fence().stamp, ..freshness(20) }));
 }

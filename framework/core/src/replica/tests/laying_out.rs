@@ -401,6 +401,8 @@ fn after_a_restart_fewer_owners_copy_each_other_unless_they_have() {
     world.tell(In::CaughtUp(ReplicaCounts::ALL));
     let world = restarted(&world, &recovered);
     assert!(restarted(&world, &recovered).counts());
+    assert!(world.store.place.is_whole());
+    assert!(!restarted(&world, &without(&recovered, &["c"])).counts(), "a second recovery");
 }
 
 #[test]
@@ -506,4 +508,35 @@ fn a_join_does_not_hold_among_as_many_other_owners() {
     world.learn(&fewer);
     world.store.place.set_joined(ReplicaCounts::ALL);
     assert_eq!(world.learn(&without(&fewer, &["b"])), Some(recover()));
+}
+
+#[test]
+fn an_owner_counts_after_a_restart_under_a_later_ring_than_that_of_the_recovery() {
+    let ring = sample::ring(&["a", "b", "c"]);
+    let later = Arc::new(without(&ring, &["c"]).hold(Wall::default(), true));
+    assert!(restarted(&World::at("a", &ring), &later).counts());
+}
+
+#[test]
+fn an_owner_that_has_not_copied_its_fewer_peers_persists_no_counts() {
+    let ring = sample::ring(&["a", "b", "c"]);
+    let mut world = World::at("a", &ring);
+    world.learn(&without(&ring, &["c"]));
+    assert_eq!(world.store.place.persisted().caught_up, ReplicaCounts::NONE);
+}
+
+#[test]
+fn generations_spare_fewer_owners_the_copy_after_a_restart() {
+    let ring = Ring::clone(&sample::ring(&["a", "b", "c"]));
+    let ring = Arc::new(ring.founded_with([sample::APP.to_owned()].into()).finalized());
+    let world = restarted(&World::at("a", &ring), &without(&ring, &["c"]));
+    assert!(!world.store.place.wants().recover);
+}
+
+#[test]
+fn fewer_owners_copy_each_other_if_the_generations_have_ended() {
+    let ring = Ring::clone(&sample::ring(&["a", "b", "c"]));
+    let ring = Arc::new(ring.founded_with([sample::APP.to_owned()].into()).finalized());
+    let plain = ring.agree_on(Wall::default(), [].into());
+    assert!(World::at("a", &ring).learn(&without(&plain, &["c"])).unwrap().recover);
 }

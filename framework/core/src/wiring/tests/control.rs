@@ -149,3 +149,19 @@ fn nobody_speaks_for_another() {
     world.tell(from_b(Body::NodeStatus(status.into())));
     assert!(world.control.reconfigurator().known().status(seat("c")).is_none());
 }
+
+#[test]
+fn the_shards_hear_whether_a_members_wire_has_watermarks() {
+    let kept = paxos::State { ring: Some(sample::ring(&NODES)), ..paxos::State::default() };
+    let control = Control::new(ControlSettings { wire: 3, ..settings(kept) });
+    let mut world = World { control, said: Vec::new() };
+    world.tell(ControlIn::Fact(Fact::Settled));
+    let member = sample::ring(&NODES).member(seat("b")).unwrap().clone();
+    world.tell(ControlIn::LinkUp { seat: seat("b"), id: member.id });
+    for (wire, lacks) in [(2, true), (3, false)] {
+        let own = world.control.reconfigurator().known().own().clone();
+        let status = NodeStatus { member: member.clone(), wire, ..own };
+        world.tell(from_b(Body::NodeStatus(status.into())));
+        assert_eq!(world.pushed().unwrap().health.lacks_watermarks(), lacks);
+    }
+}

@@ -9,6 +9,7 @@ use crate::peer::Entry;
 use crate::record::{Freshness, Record, Version};
 use crate::replica::{Summary, TableStats};
 use crate::sample::table_key_of;
+use crate::view::{Health, View};
 
 fn exchanging() -> Cluster {
     let transfers = transfer::Settings { fill_all_owners: true, ..transfer::Settings::default() };
@@ -200,4 +201,18 @@ fn a_full_owner_takes_the_deletes_that_it_has_missed() {
     assert_eq!(each(&cluster, |it| it.tombstones), [1_000; 3]);
     cluster.wait(20);
     assert_eq!(each(&cluster, |it| it.records + it.tombstones), [200; 3]);
+}
+
+#[test]
+fn a_sole_owner_keeps_its_tombstones_until_every_wire_has_watermarks() {
+    let transfers = transfer::Settings { fill_all_owners: true, ..transfer::Settings::default() };
+    let mut cluster = Cluster::with_transfers(1, 1, &["a"], transfers);
+    for (lacks, tombstones) in [(true, 1), (false, 0)] {
+        let health = Health::default().lacking_watermarks(lacks).into();
+        let view = View { ring: Some(cluster.ring.clone()), health };
+        cluster.tell(seat("a"), 0, ShardIn::View(view));
+        give(&mut cluster, &["a"], &[record("k", 2, None)]);
+        cluster.wait(11);
+        assert_eq!(cluster.shard("a").stats().tombstones, tombstones);
+    }
 }
