@@ -155,7 +155,7 @@ fn has_quorum(world: &World, ended: &EndedCommand<'_>) -> bool {
     let is_with_one = is_with_one || is_once;
     let is_near =
         |it: &&NodeIndex| world.was_there(**it, since) && world.were_linked(*node, **it, since);
-    // An owner that cannot read its disk forwards it like any other node, and cannot tell which owner is silent.
+    // An owner whose disk does not keep up forwards it like any other node, and cannot tell which owner is silent.
     let is_forwarded =
         is_once && world.cluster().cache_bytes_max.is_some() && !world.was_there(*node, since);
     if is_forwarded && !owners.iter().filter(|it| *it != node).all(|it| is_near(&it)) {

@@ -35,8 +35,15 @@ impl World {
         {
             let is_old =
                 |node: NodeIndex| self.nodes[node.at()].wire.max < WireVersion::V3.number();
-            let is_dropped = is_old(from) || is_old(to);
-            self.nodes[to.at()].has_missed_collection |= is_dropped;
+            if is_old(from) || is_old(to) {
+                // A page does not name its partition, but its watermark does.
+                let is_its = |it: &PartitionId| {
+                    let replica = self.replica(from, *it);
+                    replica.is_some_and(|it| it.watermarks().collected == page.marks.collected)
+                };
+                let partitions = Vec::from_iter(self.partitions().iter().filter(is_its));
+                self.nodes[to.at()].missed_collections.extend(partitions);
+            }
         }
     }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use peer_ring_core::actor::{Actor, Instant, Now};
 use peer_ring_core::app::Apps;
 use peer_ring_core::clocks::ClockBounds;
-use peer_ring_core::id::{ActorId, ClusterId, Epoch, NodeId, NodeName, Seat};
+use peer_ring_core::id::{ActorId, ClusterId, Epoch, NodeId, NodeName, PartitionId, Seat};
 use peer_ring_core::identity::{Identity, PersistedIdentity};
 use peer_ring_core::key::Partitions;
 use peer_ring_core::options::Options;
@@ -81,8 +81,8 @@ pub struct Node {
     pub kept_again_at: Option<Time>,
     /// Whether its disk was ever put back to a snapshot.
     pub is_rolled_back: bool,
-    /// Whether it was sent a page of a collected partition in a wire version that has no watermarks.
-    pub has_missed_collection: bool,
+    /// The collected partitions of which it was sent a page in a wire version that has no watermarks.
+    pub missed_collections: BTreeSet<PartitionId>,
     /// An earlier state of its disk.
     pub snapshot: Option<Disk>,
     /// The identity of its votes in the snapshot that it was last put back to, if witnesses know better.
@@ -159,7 +159,7 @@ impl Node {
             unkept: None,
             kept_again_at: None,
             is_rolled_back: false,
-            has_missed_collection: false,
+            missed_collections: BTreeSet::new(),
             snapshot: None,
             refuted_vote: None,
             full_until: None,

@@ -106,10 +106,11 @@ impl World {
                 ShardOut::Lost(partition, Loss::Unchecked) => self.note_unchecked(partition),
                 ShardOut::Lost(..) => {}
                 ShardOut::RolledBack(_) if self.nodes[node.at()].is_rolled_back => {}
-                ShardOut::RolledBack(_) if self.nodes[node.at()].has_missed_collection => {}
                 ShardOut::RolledBack(partition) => {
-                    self.wrong_step
-                        .get_or_insert(crate::check::recovering::counted(node, partition));
+                    if !self.nodes[node.at()].missed_collections.remove(&partition) {
+                        self.wrong_step
+                            .get_or_insert(crate::check::recovering::counted(node, partition));
+                    }
                 }
                 // The panic was already printed where it happened.
                 ShardOut::AppPanicked(AppPanic { app, message, .. }) => {
