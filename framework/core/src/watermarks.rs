@@ -130,6 +130,11 @@ impl Watermarks {
         Self { lag: if has_ended { Lag::NONE } else { Lag { until, collected } }, ..self }
     }
 
+    /// How far the replica is complete for the records that need all owners.
+    pub(crate) fn complete_for_all(&self) -> Watermark {
+        self.lag.limit(self.complete)
+    }
+
     /// A write below this is obsolete if the replica has no record of its key.
     #[must_use]
     pub fn obsolete_below(&self) -> Watermark {

@@ -96,7 +96,7 @@ pub(super) struct Collector {
     pub may_lack_deletes: bool,
     /// Whether it is an heir that has ignored a touch, since it lacked the value (`copying.rs`).
     pub has_skipped_touch: bool,
-    /// The late tombstones that the fence still covers.
+    /// The late tombstones that are not touched far enough yet.
     pub late: Late,
     /// Whether a member's wire version has no watermarks. A sole owner then starts no collection, since that member
     /// could get the partition, and take a touch for a write. Other owners hold a collection up if they speak it themselves.
@@ -428,8 +428,10 @@ impl ReplicaStore {
             return;
         }
         self.end_lag();
-        let late = std::mem::take(&mut self.collector.late);
-        self.keep_late(late);
+        if before.complete_for_all() != marks.complete_for_all() {
+            let late = std::mem::take(&mut self.collector.late);
+            self.keep_late(late);
+        }
         self.collector.is_unsynced = true;
         self.note_marks_and_registers();
         out.push(Out::WatermarksMoved);

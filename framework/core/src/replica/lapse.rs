@@ -36,7 +36,7 @@ impl ReplicaStore {
 
     /// How far `mark` holds for the record under `key`.
     #[inline]
-    pub(super) fn limit(&self, key: &[u8], mark: Watermark) -> Watermark {
+    fn limit(&self, key: &[u8], mark: Watermark) -> Watermark {
         let limited = self.collector.marks.lag.limit(mark);
         if limited == mark || self.needs_only_a_majority(key) { mark } else { limited }
     }

@@ -2,7 +2,7 @@
 //!
 //! A former owner may hand over a delete that no owner has, and a [sibling](crate::app::Siblings) is retired some time after
 //! its successor was stamped. The other owners may be complete without such a tombstone. If it were collected, their value
-//! would come back. So the replica touches it up to the fence, and it lasts until the next collection.
+//! would come back. So the replica touches it up to that fence, and it lasts until the next collection.
 //!
 //! The touch goes only as far as the replica is complete. Beyond that, another owner may have a touch of the same version,
 //! which this one would outrank.
@@ -18,8 +18,8 @@ use crate::record::{Freshness, Record};
 use crate::replica::{Origin, ReplicaStore};
 use crate::watermarks::Watermark;
 
-/// Late tombstones, by their keys.
-pub(super) type Late = BTreeMap<Bytes, Freshness>;
+/// Late tombstones by their keys, each with the stamp of the fence that it arrived below.
+pub(super) type Late = BTreeMap<Bytes, (Freshness, Stamp)>;
 
 impl ReplicaStore {
     /// The late tombstones among the `records` of `sender`, which are about to be merged. An owner's untouched tombstones
@@ -33,7 +33,7 @@ impl ReplicaStore {
                 && (freshness.touched != Stamp::ZERO || is_outsider())
                 && self.lacks(key, *freshness, self.ignored_below(sender))
             {
-                late.insert(key.clone(), *freshness);
+                late.insert(key.clone(), (*freshness, self.collector.marks.fence.stamp));
             }
         }
         late
@@ -42,12 +42,12 @@ impl ReplicaStore {
     /// Takes all loaded or inherited tombstones for late that may be, since it no longer knows which are.
     pub(super) fn recall_late(&mut self) {
         let (marks, mut late) = (self.collector.marks, Late::new());
-        if self.place.has_caught_up() && (marks.complete < marks.fence || marks.is_lagging()) {
+        if marks.complete_for_all() < marks.fence {
             self.table.scan_tombstones(b"", &mut |key, held| {
                 if self.may_be_late(key, held.freshness)
-                    && !self.limit(key, marks.complete).covers(held.freshness)
+                    && !marks.complete_for_all().covers(held.freshness)
                 {
-                    late.insert(Bytes::copy_from_slice(key), held.freshness);
+                    late.insert(Bytes::copy_from_slice(key), (held.freshness, marks.fence.stamp));
                 }
                 ControlFlow::Continue(())
             });
@@ -55,21 +55,20 @@ impl ReplicaStore {
         self.collector.late = late;
     }
 
-    /// Touches the `late` tombstones as far as the replica is complete, and notes those that the fence still covers.
+    /// Touches the `late` tombstones as far as the replica is complete, and notes those that have further to go.
     pub(super) fn keep_late(&mut self, late: Late) {
-        let marks = self.collector.marks;
-        for (key, mut freshness) in late {
+        let complete = self.collector.marks.complete_for_all();
+        for (key, (mut freshness, fence)) in late {
             if self.table.get(&key).is_some_and(|held| held.freshness > freshness) {
                 continue;
             }
-            let complete = self.limit(&key, marks.complete);
             if complete.covers(freshness) {
-                freshness.touched = complete.stamp;
+                freshness.touched = complete.stamp.min(fence);
                 let record = Record { freshness, value: None };
                 self.store_fresher(&[Entry { key: key.clone(), record }], Watermark::NONE);
             }
-            if marks.fence.covers(freshness) {
-                self.collector.late.insert(key, freshness);
+            if freshness.touched < fence {
+                self.collector.late.insert(key, (freshness, fence));
             }
         }
     }

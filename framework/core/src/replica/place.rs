@@ -58,7 +58,7 @@ pub(super) struct ReplicaPlace {
     node: NodeId,
     /// Whether the node restarted with its records.
     is_restored: bool,
-    /// The number of owners that it had caught up among, if it was restored with [`HEARD`].
+    /// The number of owners that it had caught up among, if its persisted place had [`HEARD`].
     heard_among: Option<u8>,
     /// Whether it is a target that may hold obsolete records from an earlier time as an owner.
     has_leftovers: bool,
@@ -100,18 +100,18 @@ impl ReplicaPlace {
 
     /// Restores the state from before a restart with records. The replica resumes as if after a
     /// pause, except that other nodes may have led meanwhile.
-    pub fn restore(&mut self, mut place: PersistedPlace) {
+    pub fn restore(&mut self, place: PersistedPlace) {
         self.is_restored = true;
-        let highest = (1..=REPLICAS_MAX).rfind(|n| place.caught_up.contains(*n));
-        self.heard_among = highest.filter(|_| place.caught_up.contains(HEARD));
-        if let Some(owners) = self.heard_among {
-            place.caught_up = place.caught_up.and(ReplicaCounts::such_that(|n| n > owners));
-        }
         self.inherit(place);
     }
 
     /// Takes over the state of other replicas, before the first ring.
-    pub fn inherit(&mut self, PersistedPlace { is_owner, caught_up, joined }: PersistedPlace) {
+    pub fn inherit(&mut self, PersistedPlace { is_owner, mut caught_up, joined }: PersistedPlace) {
+        let highest = (1..=REPLICAS_MAX).rfind(|n| caught_up.contains(*n));
+        self.heard_among = highest.filter(|_| caught_up.contains(HEARD));
+        if let Some(owners) = self.heard_among {
+            caught_up = caught_up.and(ReplicaCounts::such_that(|n| n > owners));
+        }
         self.role = match (is_owner, joined.is_none()) {
             (true, _) => Role::Owner { is_target: !joined.is_none() },
             (false, false) => Role::Target,

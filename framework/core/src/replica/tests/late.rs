@@ -192,14 +192,50 @@ fn a_late_tombstone_follows_the_completion_up_to_the_fence() {
 }
 
 #[test]
-fn a_tombstone_stays_late_through_a_restart() {
-    let (before, late) = (World::fenced(), tombstone(freshness(20)));
-    let mut world = World::new(before.store.seat, NodeId::default(), Arc::clone(&before.ring));
-    world.store.restore(before.store.place.persisted());
-    let value = Some(before.store.metadata().encode(Vec::new()).into());
-    world.store.load(Watermarks::KEY, Record { freshness: Freshness::NONE, value }.view());
-    world.store.load(&late.key, late.record.view());
-    world.tell(In::Ring(before.ring));
-    world.collect_upto(fence());
+fn a_late_tombstone_is_collected_although_the_fence_stays_ahead() {
+    let [second, third] = [100, 150].map(|it| Watermark::past(freshness(it)));
+    let mut world = World::fenced();
+    world.take_from(FORMER_OWNER, tombstone(freshness(20)));
+    let [complete, collected] = [second, fence()];
+    world.raise(Watermarks { fence: third, complete, collected, ..Watermarks::NONE });
     assert_eq!(world.held(), Some(Freshness { touched: fence().stamp, ..freshness(20) }));
+    world.raise(Watermarks {
+        fence: third,
+        complete: third,
+        collected: second,
+        ..Watermarks::NONE
+    });
+    assert_eq!(world.held(), None);
+}
+
+#[test]
+fn a_restart_takes_the_tombstones_of_the_running_collection_for_late() {
+    let expired = Freshness { expires: 1, ..freshness(30) };
+    let (complete, fence) =
+        (Watermark::past(freshness(20)), fence().join(Watermark::past(expired)));
+    for (freshness, is_late) in [(freshness(30), true), (freshness(20), false), (expired, false)] {
+        let mut before = World::primary();
+        before.raise(Watermarks { fence, complete, ..Watermarks::NONE });
+        let mut world = World::new(before.store.seat, NodeId::default(), Arc::clone(&before.ring));
+        world.store.restore(before.store.place.persisted());
+        let value = Some(before.store.metadata().encode(Vec::new()).into());
+        world.store.load(Watermarks::KEY, Record { freshness: Freshness::NONE, value }.view());
+        world.store.load(&table_key_of("k"), tombstone(freshness).record.view());
+        world.tell(In::Ring(before.ring));
+        world.collect_upto(fence);
+        assert_eq!(
+            world.held(),
+            is_late.then_some(Freshness { touched: fence.stamp, ..freshness })
+        );
+    }
+}
+
+#[test]
+fn a_new_layout_makes_no_tombstone_late() {
+    let mut world = World::fenced();
+    world.take_from(OWNER, tombstone(freshness(20)));
+    let deposed = world.ring.depose(Wall::default(), vec![world.store.seat]);
+    world.tell(In::Ring(Arc::new(deposed)));
+    world.collect_upto(fence());
+    assert_eq!(world.held(), None);
 }

@@ -406,6 +406,25 @@ fn after_a_restart_fewer_owners_copy_each_other_unless_they_have() {
 }
 
 #[test]
+fn a_restart_adds_no_replica_count_to_an_owner_that_has_caught_up_for_some() {
+    let ring = sample::ring_with(1, 5, &["a", "b", "c", "d", "e"]);
+    let recovered = without(&ring, &["d", "e"]);
+    let held = Arc::new(recovered.hold(Wall::default(), true));
+    for (kept, counts) in [(&recovered, &[1, 3][..]), (&held, &[1, 2])] {
+        let first = recovered.owners(P, 3)[0];
+        let mut world = World::new(first, NodeId::default(), Arc::clone(&ring));
+        world.learn(&ring);
+        world.learn(kept);
+        world.tell(In::CaughtUp(counts.iter().copied().collect()));
+        let mut world = restarted(&world, kept);
+        assert!(world.counts());
+        for n in 1..=3 {
+            assert_eq!(world.store.place.check_count(n, |_| {}).is_ok(), counts.contains(&n));
+        }
+    }
+}
+
+#[test]
 fn an_owner_counts_after_a_restart_if_a_recovery_took_only_votes() {
     let ring = full(&["a", "b", "c"]);
     let recovered = ring.recover(Wall::default(), &[sample::seat("c")], sample::seat("a"));
