@@ -1,4 +1,8 @@
 //! Memory comes back: where the exchange runs, no tombstone is left in the end.
+//!
+//! A node whose clock was set back may have swept a value that has yet to expire. That tombstone has to stay until then.
+
+use std::ops::ControlFlow;
 
 use crate::check::Violation;
 use crate::topology::NodeIndex;
@@ -12,7 +16,20 @@ pub const NAME: &str = "collected";
 /// # Errors
 /// The first node that does.
 pub fn check(world: &World) -> Result<(), Violation> {
-    world.up().try_for_each(|node| verdict(node, world.stats(node).tombstones))
+    world.up().try_for_each(|node| verdict(node, due_tombstones(world, node)))
+}
+
+/// The tombstones of `node`, but for those whose value has not expired on any node's clock.
+fn due_tombstones(world: &World, node: NodeIndex) -> u64 {
+    let mut count = world.stats(node).tombstones;
+    for replica in world.partitions().iter().filter_map(|it| world.replica(node, it)) {
+        replica.table().scan_tombstones(b"", &mut |_, held| {
+            let is_ahead = |at| world.up().all(|it| world.clock(it).wall < at);
+            count -= u64::from(held.freshness.expiry().is_some_and(is_ahead));
+            ControlFlow::Continue(())
+        });
+    }
+    count
 }
 
 fn verdict(node: NodeIndex, tombstones: u64) -> Result<(), Violation> {
