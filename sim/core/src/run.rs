@@ -234,25 +234,30 @@ impl<'a, S: Subject> Runner<'a, S> {
         self.switch_on(|mark| mark == Mark::ProposedOutOfTurn);
         self.world.hold_wishes(true);
         self.world.found();
+        let obstructed = self.obstructed_until();
         // Later faults are drawn for a founded cluster, so they wait for a slow founding.
-        if self.plan.faults.iter().all(|it| it.at >= self.founding()) {
-            self.timetable.hold();
+        if obstructed.is_none() {
+            self.timetable.hold(self.founding());
         }
-        let within = self.founded_within();
-        self.drive_until(within, |run| run.world.is_whole())?;
+        let within =
+            obstructed.map_or(FOUNDED_WITHIN, |end| end.since(Time::ZERO) + liveness::WHOLE_WITHIN);
+        let end = self.world.now().at + within;
+        self.drive_until(within, |run| run.world.ring().is_some())?;
+        if self.timetable.begun().is_empty() {
+            liveness::check_founded(&self.world)?;
+        }
+        self.drive_until(end.since(self.world.now().at), |run| run.world.is_whole())?;
         liveness::check_whole(&self.world, within)?;
         self.world.hold_wishes(false);
         self.timetable.release(&mut self.world);
         Ok(())
     }
 
-    /// How long founding may take: the time allowed for healing, counted from the last fault that
-    /// may obstruct the founding.
-    fn founded_within(&self) -> Duration {
+    /// The end of the last fault that may obstruct the founding. The time allowed for healing counts from there.
+    fn obstructed_until(&self) -> Option<Time> {
         let faults = self.plan.faults.iter().filter(|it| it.at < self.founding());
         let ends = faults.filter(|it| it.fault.kind().is_healed()).map(|it| it.at + it.lasts);
-        let end = ends.max().map(|end| end.since(Time::ZERO) + liveness::WHOLE_WITHIN);
-        end.unwrap_or(FOUNDED_WITHIN)
+        ends.max()
     }
 
     /// Faults before this time may overlap the founding. Rival proposers delay it.

@@ -48,6 +48,17 @@ pub fn check_whole(world: &World, within: Duration) -> Result<(), Violation> {
     Err(Violation::of_liveness(NAME, text))
 }
 
+/// Checks a cluster that was founded just now, with nothing wrong. Its members have not had the time to miss each other.
+pub(crate) fn check_founded(world: &World) -> Result<(), Violation> {
+    match world.ring().is_some_and(|ring| !ring.deposed().is_empty()) {
+        true => Err(Violation::of_liveness(
+            NAME,
+            "a member is deposed as the cluster is founded".to_owned(),
+        )),
+        false => Ok(()),
+    }
+}
+
 /// Checks that all these calls succeeded. `in_words` describes a call.
 ///
 /// # Errors

@@ -15,8 +15,8 @@ pub struct Timetable {
     /// The number of its first alarm.
     first: u64,
     spans: Vec<(Kind, RangeInclusive<Time>)>,
-    /// The alarms that have rung since it was told to hold them.
-    held: Option<Vec<u64>>,
+    /// The time from which faults are held, and their alarms that have rung.
+    held: Option<(Time, Vec<u64>)>,
 }
 
 /// A fault is **due** until its start time. Some faults then **wait** for an activity. A fault is
@@ -50,22 +50,24 @@ impl Timetable {
         }
     }
 
-    /// Begins and ends no fault until [`Self::release`].
-    pub(crate) fn hold(&mut self) {
-        self.held.get_or_insert_default();
+    /// Begins no fault that is due at `from` or later, until [`Self::release`].
+    pub(crate) fn hold(&mut self, from: Time) {
+        self.held = Some((from, Vec::new()));
     }
 
     /// Takes the alarms that it has held.
     pub(crate) fn release(&mut self, world: &mut World) {
-        self.held.take().into_iter().flatten().for_each(|alarm| self.take_alarm(alarm, world));
+        let (_, alarms) = self.held.take().unwrap_or_default();
+        alarms.into_iter().for_each(|alarm| self.take_alarm(alarm, world));
     }
 
     /// Begins or ends the fault of `alarm`, which is relative to the timetable's first alarm.
     pub fn take_alarm(&mut self, alarm: u64, world: &mut World) {
-        if let Some(held) = &mut self.held {
+        let at = usize::try_from(alarm / 2).expect("one of this timetable's alarms");
+        if let Some((_, held)) = self.held.as_mut().filter(|(from, _)| self.faults[at].at >= *from)
+        {
             return held.push(alarm);
         }
-        let at = usize::try_from(alarm / 2).expect("one of this timetable's alarms");
         match (self.states[at], alarm % 2) {
             (FaultState::Due, 0) => match self.faults[at].during {
                 None => self.begin(at, world),
