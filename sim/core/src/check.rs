@@ -7,7 +7,7 @@
 //! | the claim | |
 //! |---|---|
 //! | [`convergence`] | replicas hold the same in the end |
-//! | [`collected`] | no tombstone is left in the end |
+//! | [`collected`] | no tombstone that is due is left in the end |
 //! | [`overdue`] | a forwarded command starts within its timeout or not at all |
 //! | [`dropped`] | no record or hint is dropped before every owner holds it |
 //! | [`strays`] | in the end records are stored only on their owners |

@@ -11,7 +11,7 @@ use crate::world::World;
 /// The name of this checker.
 pub const NAME: &str = "collected";
 
-/// Checks that no node holds a tombstone.
+/// Checks that no node holds a tombstone that is due.
 ///
 /// # Errors
 /// The first node that does.
@@ -19,17 +19,18 @@ pub fn check(world: &World) -> Result<(), Violation> {
     world.up().try_for_each(|node| verdict(node, due_tombstones(world, node)))
 }
 
-/// The tombstones of `node`, but for those whose value has not expired on any node's clock.
+/// The tombstones of `node`, but for those whose value has expired only on a clock that was set back since.
 fn due_tombstones(world: &World, node: NodeIndex) -> u64 {
-    let mut count = world.stats(node).tombstones;
+    let is_taken_back =
+        |at| at <= world.latest_wall() && world.up().all(|it| world.clock(it).wall < at);
+    let mut early = 0;
     for replica in world.partitions().iter().filter_map(|it| world.replica(node, it)) {
         replica.table().scan_tombstones(b"", &mut |_, held| {
-            let is_ahead = |at| world.up().all(|it| world.clock(it).wall < at);
-            count -= u64::from(held.freshness.expiry().is_some_and(is_ahead));
+            early += u64::from(held.freshness.expiry().is_some_and(is_taken_back));
             ControlFlow::Continue(())
         });
     }
-    count
+    world.stats(node).tombstones.saturating_sub(early)
 }
 
 fn verdict(node: NodeIndex, tombstones: u64) -> Result<(), Violation> {

@@ -13,7 +13,7 @@ use crate::story::{Story, Violation};
 pub const OF_ALL: Claims = &[
     ("panic", "no node panics"),
     (convergence::NAME, "in the end all owners of a key hold the same"),
-    (collected::NAME, "no tombstone is left in the end"),
+    (collected::NAME, "no tombstone that is due is left in the end"),
     (dropped::NAME, "nobody drops a record before every owner holds it"),
     (links::NAME, "a hello for another node ends no link, and a peer without a link is down"),
     (liveness::NAME, "a cluster in which nothing is wrong any more works again, and soon"),
