@@ -274,7 +274,11 @@ impl ReplicaStore {
                 }
                 let mut epochs = records.iter().map(|it| it.record.freshness.version.epoch);
                 let counts = epochs.all(|epoch| self.place.counts_for(epoch));
-                match is_write.then(|| self.checked_above_any(records)).flatten() {
+                let above = match as_primary {
+                    true => self.written_in_between(records),
+                    false => is_write.then(|| self.checked_above_any(records)).flatten(),
+                };
+                match above {
                     Some(by) => self.answer_if(counts, Response::superseded(by)),
                     None => self.answer_if(counts, Response::Applied),
                 }

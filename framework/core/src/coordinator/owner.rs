@@ -18,6 +18,10 @@
 //! an unacknowledged command and exist only at this primary, so they could be lost with the primary
 //! after the reader has seen them. Records found by a scan are not sent.
 //!
+//! Such a record keeps its version. A primary in between may have replaced it unseen, with another unacknowledged write.
+//! A replica that holds that write says so. If the command wrote nothing, the primary fetches the write and runs the command
+//! again. A write that no confirming replica holds may still replace the record later: only changes exclude that.
+//!
 //! Records rejected because of the ring are resent. For a primary command, this happens only if
 //! this node has been primary without interruption. Otherwise another primary may have led commands
 //! unaware of this one, and records that it overwrote would be counted as stored.
@@ -26,7 +30,7 @@ use bytes::Bytes;
 
 use crate::actor::{Now, Outbox};
 use crate::app::Kind;
-use crate::coordinator::op::{Again, Client, Op, Replicate, Stage, is_about_the_ring};
+use crate::coordinator::op::{Again, Client, Op, Replicate, Stage, Stale, is_about_the_ring};
 use crate::coordinator::{Coordinator, Out, Verdict};
 use crate::entry::Entry;
 use crate::id::{RequestId, Seat};
@@ -176,6 +180,39 @@ impl Coordinator {
         }
     }
 
+    pub(super) fn replicate_answer(
+        &mut self,
+        op: &mut Op,
+        index: u8,
+        response: &Response,
+        out: &mut Outbox<Out>,
+    ) -> Verdict {
+        let (is_primary, own) = (op.plan.kind == Kind::Primary, op.index_of(self.seat));
+        if let Stage::Replicate(Replicate { tally, records, has_written, .. }) = &mut op.stage {
+            match response {
+                Response::Superseded { .. } if is_primary && !*has_written => {
+                    let replica = own.expect("only an owner leads");
+                    let stale = |it: &Entry| Stale { replica, key: it.key.clone(), source: index };
+                    let stale = records.iter().map(stale).collect();
+                    return Verdict::WaitAs(self.begin_repair(op, &[], None, stale, out));
+                }
+                Response::Superseded { .. } if is_primary => tally.agree(index),
+                Response::Applied => tally.agree(index),
+                Response::Refused(_) | Response::Superseded { .. } => tally.fail(index),
+                Response::Executed { .. }
+                | Response::Fetched { .. }
+                | Response::Copied { .. }
+                | Response::Compared { .. }
+                | Response::Summarized(_)
+                | Response::Lacking { .. }
+                | Response::Voted(_)
+                | Response::Forwarded(_)
+                | Response::Alive { .. } => false,
+            };
+        }
+        judge_replication(op)
+    }
+
     /// Resends the records of an already executed command to all current replicas.
     pub(super) fn replicate_again(
         &mut self,
@@ -220,25 +257,6 @@ pub(super) fn has_quorum_without(op: &Op, is_missing: impl Fn(Seat) -> bool) -> 
         tally.fail(index);
     }
     !tally.is_out_of_reach()
-}
-
-pub(super) fn replicate_answer(op: &mut Op, index: u8, response: &Response) -> Verdict {
-    if let Stage::Replicate(Replicate { tally, .. }) = &mut op.stage {
-        match response {
-            Response::Applied => tally.agree(index),
-            Response::Refused(_) | Response::Superseded { .. } => tally.fail(index),
-            Response::Executed { .. }
-            | Response::Fetched { .. }
-            | Response::Copied { .. }
-            | Response::Compared { .. }
-            | Response::Summarized(_)
-            | Response::Lacking { .. }
-            | Response::Voted(_)
-            | Response::Forwarded(_)
-            | Response::Alive { .. } => false,
-        };
-    }
-    judge_replication(op)
 }
 
 pub(super) fn replicate_failed(op: &mut Op, index: u8) -> Verdict {

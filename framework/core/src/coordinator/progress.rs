@@ -87,7 +87,7 @@ impl Coordinator {
             Stage::Repair(_) => self.repair_answer(&mut op, index, id, response, out),
             Stage::Seal(_) => self.seal_answer(&mut op, index, &response),
             Stage::Write(_) => self.write_answer(now, &mut op, index, response),
-            Stage::Replicate(_) => owner::replicate_answer(&mut op, index, &response),
+            Stage::Replicate(_) => self.replicate_answer(&mut op, index, &response, out),
             Stage::Forward(_) => self.forward_answer(now, &mut op, index, id, response, out),
             Stage::Relay(_) | Stage::Propose | Stage::Parked(_) => {
                 self.relay_answer(now, &mut op, index, response, out)

@@ -126,6 +126,17 @@ impl ReplicaStore {
         Ok(ExecutedAndReplicated { reply, records, read, retired, latest: self.effects.latest })
     }
 
+    /// A version that replaces one of the `records` that a primary has read, and is of a layout between that record's and
+    /// the present one. Another primary may have led then.
+    pub(super) fn written_in_between(&self, records: &[Entry]) -> Option<Version> {
+        let present = self.place.layout_epoch();
+        records.iter().find_map(|Entry { key, record }| {
+            let read = Some(record.freshness.version.epoch).filter(|it| *it < present)?;
+            let held = self.table.get(key)?.freshness.version;
+            (read < held.epoch && held.epoch < present).then_some(held)
+        })
+    }
+
     pub(super) fn run(
         &mut self,
         now: Now,

@@ -75,6 +75,29 @@ fn records_of_a_deposed_primary_are_refused() {
     assert_eq!(world.asked_by(0, apply), Response::Applied);
 }
 
+#[test]
+fn a_primary_is_told_of_a_record_from_a_layout_in_between() {
+    let mut world = World::of(1, false);
+    let (first, primary) = (world.since(), world.ring.preference(PartitionId(0))[0]);
+    let deposed = world.ring.depose(Wall::default(), vec![primary]);
+    let restored = deposed.depose(Wall::default(), Vec::new());
+    let (between, present) = (deposed.epoch(), restored.epoch());
+    for ring in [deposed, restored] {
+        world.ring = Arc::new(ring);
+        world.tell(In::Ring(Arc::clone(&world.ring)));
+    }
+    for (key, epoch, is_told) in [("a", first, false), ("b", between, true), ("c", present, false)]
+    {
+        let (mut read, mut held) = (entry(key, 1, 10), entry(key, 2, 20));
+        (read.record.freshness.version.epoch, held.record.freshness.version.epoch) = (first, epoch);
+        let told = Response::superseded(held.record.freshness.version);
+        world.apply(vec![held]);
+        let (partition, records) = (PartitionId(0), vec![entry("other", 1, 10), read]);
+        let apply = Request::Apply { partition, records, as_primary: true, is_write: false };
+        assert_eq!(world.asked_by(0, apply), if is_told { told } else { Response::Applied });
+    }
+}
+
 /// A write of the layout that the replica knows.
 fn fresh(world: &World, note: &Note) -> Request {
     let Request::Execute(mut execute) = execute(note, Some(10)) else { panic!() };
