@@ -87,6 +87,13 @@ impl Clock {
         Wall(walls.max().expect("there is the last phase") / NANOS_PER_MILLI)
     }
 
+    /// The same, or what peers may have assumed for it. They learn of a jump with a short delay.
+    pub(super) fn latest_assumed_wall(&self, time: Time) -> Wall {
+        let assumed = |phase: &ClockPeriod| phase.wall_ns_at(time.min(phase.until + HEARD_WITHIN));
+        let walls = self.before.iter().map(|phase| Wall(assumed(phase) / NANOS_PER_MILLI));
+        walls.fold(self.latest_wall(time), Wall::max)
+    }
+
     /// What the wall clock would show at `time` had it never been set back.
     #[must_use]
     pub fn foremost_wall(&self, time: Time) -> Wall {
@@ -206,6 +213,11 @@ mod tests {
         assert_eq!(shown(20 * SECOND), 20_000);
         let foremost = clock.foremost_wall(Time(4 * SECOND)).0 - EPOCH_MS;
         assert_eq!(foremost, 13_000);
+        let assumed = |time| clock.latest_assumed_wall(Time(time)).0 - EPOCH_MS;
+        assert_eq!(
+            [7 * SECOND / 2, 9 * SECOND, 20 * SECOND].map(assumed),
+            [12_500, 13_000, 20_000]
+        );
     }
 
     #[test]

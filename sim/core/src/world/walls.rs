@@ -48,12 +48,13 @@ impl World {
     }
 
     /// The latest possible stamp of a write that was requested at `since` and times out now: the
-    /// latest time that any clock has shown. `None` if a node has meanwhile forwarded commands
+    /// latest time that any clock has shown, or that peers may have assumed for it. `None` if a node has meanwhile forwarded commands
     /// without a start deadline.
     #[must_use]
     pub fn last_stamp(&self, since: Time) -> Option<Wall> {
         let says = |node: &Node| node.handed_on_untimed.is_none_or(|at| at < since);
-        self.nodes.iter().all(says).then(|| self.latest_wall())
+        let assumed = self.nodes.iter().map(|node| node.clock.latest_assumed_wall(self.now.at));
+        assumed.max().filter(|_| self.nodes.iter().all(says))
     }
 
     /// Whether, from `since` on, a node has forwarded commands to an owner that had not reported
