@@ -4,6 +4,8 @@
 //! hash trees and fetches the records that it lacks. Equal replicas need one request and one
 //! response. This actor schedules the pulls; the [replica](crate::replica) carries them out.
 //!
+//! The pulls of one partition take turns to fetch. Otherwise each owner would send the same records.
+//!
 //! While the ring moves there are no rounds, and only a replica that is not whole pulls.
 //!
 //! A pull is **overdue** if none has succeeded for two rounds, or if an operator has asked for a
@@ -30,6 +32,8 @@ use crate::view::{Health, PeerState};
 const INFLIGHT_MAX: usize = 16;
 /// The pause before failed pulls start again.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
+/// How long one owner's fetch may hold up those from the others.
+const TURN_MAX: Duration = Duration::from_millis(100);
 /// How often the timeout doubles for a pull that keeps timing out. A large value takes long.
 const DOUBLINGS_MAX: u32 = 5;
 
@@ -64,6 +68,10 @@ struct ScheduledPull {
     synced_at: Instant,
     is_overdue: bool,
     timeouts: u32,
+    /// Whether the last response may have left keys to fetch.
+    may_fetch: bool,
+    /// Until when its request in flight holds up the partition's other fetches.
+    turn_until: Instant,
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
@@ -197,11 +205,28 @@ impl Exchange {
         self.health.state(seat) == PeerState::Alive && !self.outdated.contains(&seat)
     }
 
+    /// When the queued pull from `source` has its turn.
+    fn turn_at(&self, source: Source) -> Instant {
+        let others = self.pulls[&source].may_fetch.then(|| self.sources(source.0));
+        others.into_iter().flatten().map(|it| self.pulls[&it].turn_until).max().unwrap_or_default()
+    }
+
+    /// When the budget and the turns allow a queued request.
+    fn next_send_at(&self) -> Option<Instant> {
+        let opens_at = self.pages.gate.opens_at();
+        let turns = self.queue.iter().map(|it| self.turn_at(*it));
+        match turns.clone().any(|at| at <= opens_at) {
+            true => Some(opens_at),
+            false => turns.min(),
+        }
+    }
+
     /// Sends as many requests as the limits allow.
     fn send(&mut self, now: Now, out: &mut Outbox<Out>) {
         while self.pages.has_room()
             && self.pages.gate.closed(now.tick, false).is_none()
-            && let Some(source @ (partition, to)) = self.queue.pop_front()
+            && let Some(at) = self.queue.iter().position(|it| self.turn_at(*it) <= now.tick)
+            && let Some(source @ (partition, to)) = self.queue.remove(at)
         {
             let takes_part = self.takes_part(to);
             let pull = self.pulls.get_mut(&source).expect("only scheduled pulls are queued");
@@ -217,6 +242,9 @@ impl Exchange {
                     TransferRequest::StartPull { asks_back: cause == Cause::Operator }
                 }
             };
+            if pull.may_fetch {
+                pull.turn_until = now.tick + TURN_MAX;
+            }
             let mut page = Page::new(partition, to, None);
             page.known = now.tick + self.settings.timeout * (1 << pull.timeouts);
             let id = self.pages.send(now.tick, page);
@@ -244,6 +272,11 @@ impl Exchange {
             self.counters.records_pulled += records.len() as u64;
             self.counters.bytes_pulled += bytes;
         }
+        let may_fetch = match &response {
+            Response::Summarized(it) => !it.summary.keys().is_empty(),
+            response => matches!(response, Response::Fetched { .. }),
+        };
+        self.pulls.entry((partition, from)).and_modify(|it| it.may_fetch = may_fetch);
         out.push(Out::Pulled { partition, from, id, response });
     }
 
@@ -253,6 +286,8 @@ impl Exchange {
             return;
         };
         let pull = self.pulls.get_mut(&source).expect("only scheduled pulls are in flight");
+        pull.turn_until = Instant::default();
+        pull.may_fetch &= state == PullState::Continues;
         match (state, pull.phase) {
             (PullState::Continues, _) => self.queue.push_front(source),
             (PullState::Partial, _) => pull.give_up(),
@@ -288,6 +323,7 @@ impl ScheduledPull {
 
     /// Abandons the pull, which stays wanted.
     fn give_up(&mut self) {
+        (self.may_fetch, self.turn_until) = Default::default();
         if let Phase::Running { cause, .. } = std::mem::take(&mut self.phase) {
             self.wanted = self.wanted.max(Some(cause));
         }
@@ -337,8 +373,7 @@ impl Actor for Exchange {
 
     fn deadline(&self) -> Option<Instant> {
         let timeouts = self.pages.iter().map(|(_, page)| page.known);
-        let budget =
-            (self.pages.has_room() && !self.queue.is_empty()).then(|| self.pages.gate.opens_at());
+        let budget = self.pages.has_room().then(|| self.next_send_at()).flatten();
         timeouts.chain(self.round_at).chain(self.pages.deadline(false)).chain(budget).min()
     }
 

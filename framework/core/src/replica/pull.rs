@@ -11,6 +11,7 @@ use crate::entry::Entry;
 use crate::id::Seat;
 use crate::peer::{Request, Response, Summarize, Summarized};
 use crate::rare::{Mark, reached};
+use crate::record::Freshness;
 use crate::refusal::Refusal;
 use crate::replica::changes::check_credible;
 use crate::replica::checkpoint::Proof;
@@ -37,8 +38,8 @@ pub(super) struct Pull {
     theirs: Option<Watermarks>,
     /// The branches that may differ. The last one is next.
     branches: Vec<Branch>,
-    /// The keys to fetch before that.
-    keys: Vec<Bytes>,
+    /// The keys to fetch before that, and what the other owner holds under them.
+    keys: Vec<(Bytes, Freshness)>,
     /// This replica's `collected` watermark at the last request.
     collected: (Watermark, Lag),
     /// Whether records were skipped for lack of memory.
@@ -51,7 +52,7 @@ impl ReplicaStore {
     /// The next request of the pull from `owner`, or the first of a new pull.
     pub(super) fn pull_request(&mut self, owner: Seat, asks_back: bool) -> Request {
         let (partition, marks) = (self.partition, self.collector.marks);
-        let pull = self.pulls.entry(owner).or_insert_with(|| Pull {
+        let mut pull = self.pulls.remove(&owner).unwrap_or_else(|| Pull {
             theirs: None,
             branches: vec![Branch::ROOT],
             keys: Vec::new(),
@@ -60,13 +61,20 @@ impl ReplicaStore {
             proof: Proof::Quiet,
         });
         pull.collected = (marks.collected, marks.lag);
-        match pull.branches.last() {
+        // A pull from another owner may have brought them meanwhile.
+        pull.keys.retain(|(key, it)| self.lacks(key, *it, Watermark::NONE));
+        let request = match pull.branches.last() {
             Some(&branch) if pull.keys.is_empty() => {
                 let hash = tree::hash(self.table.as_ref(), branch);
                 Request::Summarize(Summarize { partition, branch, hash, marks, asks_back }.into())
             }
-            Some(_) | None => Request::Fetch { partition, keys: pull.keys.clone() },
-        }
+            Some(_) | None => Request::Fetch {
+                partition,
+                keys: pull.keys.iter().map(|it| it.0.clone()).collect(),
+            },
+        };
+        self.pulls.insert(owner, pull);
+        request
     }
 
     /// Answers another owner's pull.
@@ -142,11 +150,13 @@ impl ReplicaStore {
                         && self.is_collected(key, *it)
                         && self.table.get(key).is_none())
                 });
-                pull.keys = self.lacking(&held, Watermark::NONE);
+                held.retain(|(key, it)| self.lacks(key, *it, Watermark::NONE));
+                pull.keys = held;
                 // A full replica still takes the deletes that free it.
                 if self.pressure.room == Room::Full {
                     pull.is_partial |=
-                        pull.keys.extract_if(.., |key| self.table.get(key).is_none()).count() > 0;
+                        pull.keys.extract_if(.., |(key, _)| self.table.get(key).is_none()).count()
+                            > 0;
                 }
             }
             Summary::Children(theirs) => {
@@ -167,7 +177,7 @@ impl ReplicaStore {
         }
         // A response may end early. It omits the keys whose records are gone.
         let answered = match records.last() {
-            Some(last) => pull.keys.iter().position(|key| *key == last.key)? + 1,
+            Some(last) => pull.keys.iter().position(|(key, _)| *key == last.key)? + 1,
             None => pull.keys.len(),
         };
         pull.keys.drain(..answered);

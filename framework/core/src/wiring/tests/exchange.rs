@@ -70,6 +70,35 @@ fn replicas_that_differ_in_ten_records_exchange_ten() {
 }
 
 #[test]
+fn what_two_owners_hold_is_fetched_from_one() {
+    for count in [1, 5_000] {
+        let mut cluster = exchanging();
+        give(&mut cluster, &["a", "b"], &many(count, 1, Some(1)));
+        cluster.wait(6);
+        assert_eq!(each(&cluster, |it| it.records), [count.into(); 3]);
+        assert_eq!(cluster.shard("c").transferred().records_pulled, u64::from(count));
+    }
+}
+
+#[test]
+fn an_owner_that_does_not_answer_a_fetch_holds_up_the_other_only_briefly() {
+    let mut cluster = exchanging();
+    give(&mut cluster, &["a", "b"], &many(1, 1, Some(1)));
+    cluster.pass(Duration::from_secs(5));
+    let mut lost = 0;
+    while let Some(packet) = cluster.wire.pop_front() {
+        match packet.message.body {
+            Body::Request { request: Request::Fetch { .. }, .. } => lost += 1,
+            _ => cluster.deliver(packet),
+        }
+    }
+    assert_eq!(lost, 1);
+    cluster.pass(Duration::from_millis(100));
+    cluster.settle();
+    assert_eq!(each(&cluster, |it| it.records), [1; 3]);
+}
+
+#[test]
 fn values_that_do_not_fit_into_one_response_are_all_pulled() {
     let mut cluster = exchanging();
     let mut large = many(20, 1, None);
