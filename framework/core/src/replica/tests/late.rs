@@ -171,6 +171,27 @@ fn a_late_tombstone_waits_for_a_lapsed_owner() {
 }
 
 #[test]
+fn a_tombstone_that_arrives_during_a_lapse_is_touched_once_all_owners_have_collected() {
+    let (mut world, late) = (World::fenced(), freshness(20));
+    let marks = Watermarks { fence: fence(), complete: fence(), ..Watermarks::NONE };
+    world.raise(marks.lagging(Epoch(1), Watermark::NONE));
+    world.take_from(FORMER_OWNER, tombstone(late));
+    assert_eq!(world.held(), Some(late));
+    world.raise(Watermarks { collected: fence(), ..marks }.lagging(Epoch(1), fence()));
+    assert_eq!(world.held(), Some(Freshness { touched: fence().stamp, ..late }));
+}
+
+#[test]
+fn a_late_tombstone_keeps_its_fence_through_a_partial_completion() {
+    let [complete, next] = [30, 100].map(|it| Watermark::past(freshness(it)));
+    let (mut world, late) = (World::fenced(), freshness(20));
+    world.take_from(FORMER_OWNER, tombstone(late));
+    world.raise(Watermarks { fence: next, complete, ..Watermarks::NONE });
+    world.raise(Watermarks { fence: next, complete: next, ..Watermarks::NONE });
+    assert_eq!(world.held(), Some(Freshness { touched: fence().stamp, ..late }));
+}
+
+#[test]
 fn a_late_tombstone_goes_with_the_records() {
     let mut world = World::fenced();
     world.take_from(FORMER_OWNER, tombstone(freshness(20)));
@@ -227,6 +248,25 @@ fn a_restart_takes_the_tombstones_of_the_running_collection_for_late() {
             world.held(),
             is_late.then_some(Freshness { touched: fence.stamp, ..freshness })
         );
+    }
+}
+
+#[test]
+fn a_replica_that_lags_or_has_not_caught_up_recalls_its_late_tombstones() {
+    let fenced = Watermarks { fence: fence(), ..Watermarks::NONE };
+    let lagging = Watermarks { complete: fence(), ..fenced }.lagging(Epoch(1), Watermark::NONE);
+    let (late, next) = (freshness(20), Watermark { epoch: Epoch(2), ..fence() });
+    for (mut before, marks) in [(World::primary(), lagging), (World::of(1, true), fenced)] {
+        before.raise(marks);
+        let node = before.ring.member(before.store.seat).unwrap().id;
+        let mut world = World::new(before.store.seat, node, Arc::clone(&before.ring));
+        world.store.restore(before.store.place.persisted());
+        let value = Some(before.store.metadata().encode(Vec::new()).into());
+        world.store.load(Watermarks::KEY, Record { freshness: Freshness::NONE, value }.view());
+        world.store.load(&table_key_of("k"), tombstone(late).record.view());
+        world.tell(In::Ring(before.ring));
+        world.collect_upto(next);
+        assert_eq!(world.held(), Some(Freshness { touched: fence().stamp, ..late }), "{marks:?}");
     }
 }
 

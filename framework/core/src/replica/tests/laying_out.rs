@@ -406,6 +406,18 @@ fn after_a_restart_fewer_owners_copy_each_other_unless_they_have() {
 }
 
 #[test]
+fn an_heir_of_an_owner_that_has_caught_up_after_a_recovery_is_whole() {
+    let ring = sample::ring_with(1, 5, &["a", "b", "c", "d", "e"]);
+    let (mut world, recovered) = (World::at("a", &ring), without(&ring, &["d", "e"]));
+    world.learn(&recovered);
+    world.tell(In::CaughtUp(ReplicaCounts::ALL));
+    let mut heir = World::new(world.store.seat, NodeId::default(), Arc::clone(&recovered));
+    heir.store.place.inherit(world.store.place.persisted());
+    heir.learn(&recovered);
+    assert!(heir.counts() && heir.store.place.is_whole());
+}
+
+#[test]
 fn a_restart_adds_no_replica_count_to_an_owner_that_has_caught_up_for_some() {
     let ring = sample::ring_with(1, 5, &["a", "b", "c", "d", "e"]);
     let recovered = without(&ring, &["d", "e"]);
