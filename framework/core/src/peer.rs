@@ -313,8 +313,8 @@ pub enum Response {
     },
     /// To [`Request::Execute`]: nothing was written, because this replica holds a newer version. To
     /// [`Request::Forward`] with a stamp: too many replicas hold a newer version, and the write
-    /// needs a later stamp. To a primary's [`Request::Apply`]: the records are stored, but for one that an earlier
-    /// primary may have replaced.
+    /// needs a later stamp. To a primary's [`Request::Apply`]: an earlier primary may have replaced one of the
+    /// records. [`Response::Applied`] follows, since older releases wait for that.
     Superseded {
         /// The newest version encountered.
         by: Version,

@@ -274,11 +274,12 @@ impl ReplicaStore {
                 }
                 let mut epochs = records.iter().map(|it| it.record.freshness.version.epoch);
                 let counts = epochs.all(|epoch| self.place.counts_for(epoch));
-                let above = match as_primary {
-                    true => self.written_in_between(records),
-                    false => is_write.then(|| self.checked_above_any(records)).flatten(),
-                };
-                match above {
+                if let Some(by) =
+                    (*as_primary && counts).then(|| self.written_in_between(records)).flatten()
+                {
+                    out.push(Out::Answer { to: from, id, response: Response::superseded(by) });
+                }
+                match is_write.then(|| self.checked_above_any(records)).flatten() {
                     Some(by) => self.answer_if(counts, Response::superseded(by)),
                     None => self.answer_if(counts, Response::Applied),
                 }

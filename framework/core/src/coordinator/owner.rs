@@ -196,7 +196,7 @@ impl Coordinator {
                     let stale = records.iter().map(stale).collect();
                     return Verdict::WaitAs(self.begin_repair(op, &[], None, stale, out));
                 }
-                Response::Superseded { .. } if is_primary => tally.agree(index),
+                Response::Superseded { .. } if is_primary => false,
                 Response::Applied => tally.agree(index),
                 Response::Refused(_) | Response::Superseded { .. } => tally.fail(index),
                 Response::Executed { .. }

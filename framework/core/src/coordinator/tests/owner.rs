@@ -119,11 +119,26 @@ fn a_read_of_what_another_primary_has_replaced_runs_again_on_that() {
 }
 
 #[test]
+fn a_primary_that_is_not_the_first_owner_fetches_all_that_it_read_for_itself() {
+    let mut world = World::at(1);
+    world.depose(&[0]);
+    world.ask(Plan::primary(3, 2), &get("k"));
+    world.has_led_and_read(Vec::new(), vec![entry("k", 1, 10), entry("l", 1, 10)]);
+    let held = vec![entry("k", 1, 10), entry("l", 2, 20)];
+    world.answer(2, Response::superseded(held[1].record.freshness.version));
+    world.answer(2, Response::Fetched { records: held.clone() });
+    let Request::Apply { records, as_primary: false, .. } = world.last_to(1).1 else { panic!() };
+    assert_eq!(*records, held);
+}
+
+#[test]
 fn a_primary_s_write_is_held_although_a_record_that_it_read_was_replaced() {
     let mut world = World::primary();
     world.ask(Plan::primary(3, 2), &add());
     world.has_led_and_read(vec![entry("k", 1, 30)], vec![entry("l", 1, 10)]);
     world.answer(2, Response::superseded(entry("l", 2, 20).record.freshness.version));
+    assert_eq!(world.reply(), None);
+    world.answer(2, Response::Applied);
     assert_eq!(world.reply(), Some(&Ok(Some(1))));
 }
 

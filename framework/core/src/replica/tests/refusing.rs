@@ -75,6 +75,19 @@ fn records_of_a_deposed_primary_are_refused() {
     assert_eq!(world.asked_by(0, apply), Response::Applied);
 }
 
+/// All responses to `records` from the first owner.
+fn answers(world: &mut World, records: Vec<Entry>, as_primary: bool) -> Vec<Response> {
+    let partition = PartitionId(0);
+    let request = Request::Apply { partition, records, as_primary, is_write: false };
+    let (from, epoch) = (Origin::Peer(world.ring.preference(partition)[0]), world.since());
+    let said = world.tell(In::Request { from, id: ID, epoch, request }).into_iter();
+    said.filter_map(|it| match it {
+        Out::Answer { response, .. } => Some(response),
+        _ => None,
+    })
+    .collect()
+}
+
 #[test]
 fn a_primary_is_told_of_a_record_from_a_layout_in_between() {
     let mut world = World::of(1, false);
@@ -92,9 +105,37 @@ fn a_primary_is_told_of_a_record_from_a_layout_in_between() {
         (read.record.freshness.version.epoch, held.record.freshness.version.epoch) = (first, epoch);
         let told = Response::superseded(held.record.freshness.version);
         world.apply(vec![held]);
-        let (partition, records) = (PartitionId(0), vec![entry("other", 1, 10), read]);
-        let apply = Request::Apply { partition, records, as_primary: true, is_write: false };
-        assert_eq!(world.asked_by(0, apply), if is_told { told } else { Response::Applied });
+        let expected =
+            Vec::from_iter(is_told.then_some(told).into_iter().chain([Response::Applied]));
+        assert_eq!(answers(&mut world, vec![entry("other", 1, 10), read], true), expected);
+    }
+}
+
+#[test]
+fn only_a_primary_is_told_of_a_layout_in_between_and_only_by_a_replica_that_counts() {
+    for is_recovering in [false, true] {
+        let mut world = World::of(1, is_recovering);
+        let primary = world.ring.preference(PartitionId(0))[0];
+        let deposed = world.ring.depose(Wall::default(), vec![primary]);
+        let restored = deposed.depose(Wall::default(), Vec::new());
+        let paused = restored.hold(Wall::default(), true);
+        let (mut rival, mut own) = (entry("rival", 2, 20), entry("own", 2, 20));
+        rival.record.freshness.version.epoch = deposed.epoch();
+        own.record.freshness.version.epoch = restored.epoch();
+        for ring in [deposed, restored, paused] {
+            world.ring = Arc::new(ring);
+            world.tell(In::Ring(Arc::clone(&world.ring)));
+        }
+        world.apply(vec![rival, own]);
+        for (key, as_primary) in [("rival", is_recovering), ("own", true)] {
+            let refused = Response::Refused(Refusal::Recovering);
+            let expected = if is_recovering { refused } else { Response::Applied };
+            assert_eq!(
+                answers(&mut world, vec![entry(key, 1, 10)], as_primary),
+                [expected],
+                "{key}"
+            );
+        }
     }
 }
 
