@@ -6,8 +6,10 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
 use peer_ring_core::app::App;
 use peer_ring_core::options::Options;
+use peer_ring_core::peer::CAST_WIRE_MIN;
 use peer_ring_core::reconfiguration::node_status::Wants;
 use peer_ring_core::reconfiguration::policy::{HeldBack, Stuck};
+use peer_ring_core::ring::FEATURE_LEVEL;
 use peer_ring_core::wiring::Control;
 use peer_ring_discovery::Source;
 
@@ -51,15 +53,19 @@ impl<A: App> Handle<A> {
     ///
     /// # Errors
     /// [`NotYet`] says why not. A member that has a reservation counts as one that is down. Two nodes that ask at the same
-    /// moment may both be refused.
+    /// moment may both be refused. Reservations are not heard of over wire versions below 6.
     pub async fn reserve_stop(&self, span: Duration) -> Result<(), NotYet> {
         self.safe_to_stop().await?;
         // Of two nodes that first note their wish and then ask each other, at least one hears of the other's.
         let until = Some(Instant::now() + span.min(RESERVED_MAX));
         let before = self.shared.set_reservation(|held| held.max(until));
         let staying = self.overviews().await.into_iter().filter(|it| !it.is_about_to_stop);
-        let staying: Vec<_> = staying.map(|it| it.name).collect();
-        let statuses = self.statuses().await;
+        let mut staying: Vec<_> = staying.map(|it| it.name).collect();
+        let (statuses, links) = (self.statuses().await, self.stats().await.links);
+        let older = statuses.iter().filter(|it| it.wire < FEATURE_LEVEL).map(|it| &it.member.name);
+        let mute = links.iter().filter(|it| it.wire.number() < CAST_WIRE_MIN).map(|it| &it.peer);
+        // These cannot be asked. To wait for them would hold up the upgrade that changes that.
+        staying.extend(older.chain(mute).map(|it| it.as_str().to_owned()));
         let verdict = self.shared.sight(|sight| {
             sight.safe_to_stop_beside(&statuses, |it| {
                 !staying.iter().any(|name| name == it.as_str())

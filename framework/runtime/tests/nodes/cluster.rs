@@ -213,6 +213,19 @@ async fn only_one_of_three_nodes_holds_a_reservation_to_stop() {
 }
 
 #[actix_rt::test]
+async fn a_member_on_an_older_wire_is_not_taken_for_one_that_stops() {
+    let mut configs = configs(3);
+    configs[2].links.wire_max = WireVersion::V5;
+    let nodes = start_all(&configs).await;
+    join_all(nodes.iter().map(replicated)).await;
+    let span = Duration::from_secs(600);
+    assert_eq!(nodes[2].handle().reserve_stop(span).await, Ok(()));
+    assert_eq!(nodes[0].handle().reserve_stop(span).await, Ok(()));
+    let refusal = nodes[1].handle().reserve_stop(span).await.unwrap_err();
+    assert_eq!(refusal.to_string(), "n1 is leaving, or about to stop");
+}
+
+#[actix_rt::test]
 async fn a_node_without_a_directory_hands_off_when_it_stops_if_enough_others_stay() {
     let mut nodes = start_all(&configs(4)).await;
     join_all(nodes.iter().map(replicated)).await;
