@@ -165,7 +165,7 @@ impl Problem {
             Self::NoSuchNamespace(unknown) => unknown.to_string(),
             Self::BadBatch => "nothing was written: the body is not a list of entries".to_owned(),
             Self::BadKeyRequest => "the body must be JSON, with a key in Base64 and perhaps a cursor".to_owned(),
-            Self::OldOwner => "a node of this cluster runs a release that cannot check collections; upgrade all nodes first".to_owned(),
+            Self::OldOwner => "a node of this cluster runs a release or a wire version that cannot check collections; upgrade all nodes first, and remove links.wire_max where it was set".to_owned(),
             Self::BadPath => "the path is not correctly percent-encoded".to_owned(),
             Self::BadParameter { name, problem } => format!("query parameter {name:?}: {problem}"),
             Self::KeyNamedTwice => {

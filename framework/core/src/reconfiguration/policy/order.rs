@@ -130,8 +130,8 @@ pub enum OrderRefused {
     NotNeeded,
     /// These members speak a wire version that is too old for the order.
     #[error(
-        "nothing was done: {} must speak wire version {wire} first; upgrade, and raise links.wire_max \
-         where it was lowered",
+        "nothing was done: {} must speak wire version {wire} first; upgrade, and remove links.wire_max \
+         where it was set",
         list(.members, 0)
     )]
     OldWire {
