@@ -1,13 +1,14 @@
 //! The exchange, and the collection of tombstones, among three shards.
 
 use super::*;
-use crate::actor::Wall;
+use crate::actor::{Actor, Wall};
 use crate::handoff::transfer;
 use crate::hlc::Stamp;
 use crate::id::PartitionId;
 use crate::peer::Entry;
 use crate::record::{Freshness, Record, Version};
 use crate::replica::{Summary, TableStats};
+use crate::sample::cluster::Packet;
 use crate::sample::table_key_of;
 use crate::view::{Health, View};
 
@@ -96,6 +97,56 @@ fn an_owner_that_does_not_answer_a_fetch_holds_up_the_other_only_briefly() {
     cluster.pass(Duration::from_millis(100));
     cluster.settle();
     assert_eq!(each(&cluster, |it| it.records), [1; 3]);
+}
+
+fn is_fetch(packet: &Packet) -> bool {
+    matches!(packet.message.body, Body::Request { request: Request::Fetch { .. }, .. })
+}
+
+#[test]
+fn a_pull_that_waits_for_its_turn_sleeps_and_holds_up_no_other_partition() {
+    let mut cluster = Cluster::with_transfers(2, 1, &NODES, exchanging().transfers);
+    give(&mut cluster, &["a", "b"], &many(1, 1, Some(1)));
+    cluster.pass(Duration::from_secs(5));
+    cluster.settle_where(|it| !is_fetch(it));
+    assert!(cluster.shard("c").deadline() > Some(cluster.now.tick));
+    cluster.tell(seat("c"), 0, ShardIn::Repair(Some(PartitionId(1))));
+    cluster.settle_where(|it| !is_fetch(it));
+    assert_eq!(cluster.shard("c").transferred().pulls, 4);
+}
+
+#[test]
+fn large_values_are_fetched_from_one_owner() {
+    let mut cluster = exchanging();
+    let mut large = many(20, 1, None);
+    large.iter_mut().for_each(|entry| entry.record.value = Some(vec![0; 100_000].into()));
+    give(&mut cluster, &["a", "b"], &large);
+    cluster.pass(Duration::from_secs(5));
+    cluster.settle();
+    assert_eq!(cluster.shard("c").transferred().records_pulled, 20);
+}
+
+#[test]
+fn a_pull_that_waits_for_the_budget_sleeps() {
+    let mut transfers = exchanging().transfers;
+    transfers.bytes_per_second = 1;
+    let mut cluster = Cluster::with_transfers(1, 1, &NODES, transfers);
+    give(&mut cluster, &["a", "b"], &many(1, 1, Some(1)));
+    cluster.wait(6);
+    assert_eq!(cluster.shard("c").transferred().records_pulled, 1);
+    assert!(cluster.shard("c").deadline() > Some(cluster.now.tick));
+}
+
+#[test]
+fn a_pull_still_fetches_a_newer_record_than_another_has_brought() {
+    for [older, newer] in [["a", "b"], ["b", "a"]] {
+        let mut cluster = exchanging();
+        give(&mut cluster, &[older], &[record("k", 1, Some(1))]);
+        give(&mut cluster, &[newer], &[record("k", 2, None)]);
+        cluster.pass(Duration::from_secs(5));
+        cluster.settle();
+        assert_eq!(each(&cluster, |it| it.tombstones), [1; 3]);
+    }
 }
 
 #[test]
