@@ -18,9 +18,10 @@
 //! an unacknowledged command and exist only at this primary, so they could be lost with the primary
 //! after the reader has seen them. Records found by a scan are not sent.
 //!
-//! Such a record keeps its version. A primary in between may have replaced it unseen, with another unacknowledged write.
-//! A replica that holds that write says so. If the command wrote nothing, the primary fetches the write and runs the command
-//! again. A write that no confirming replica holds may still replace the record later: only changes exclude that.
+//! A record that was read is sent with its old version. Since it was written, another primary may have left an
+//! unacknowledged write of the same key, which has a higher version. A replica that holds that write says so. If the command
+//! wrote nothing, the primary fetches the write and runs the command again. If no confirming replica holds it, it may still
+//! replace the record later. Commands that run as changes do not have this problem.
 //!
 //! Records rejected because of the ring are resent. For a primary command, this happens only if
 //! this node has been primary without interruption. Otherwise another primary may have led commands

@@ -32,7 +32,7 @@ use crate::view::{Health, PeerState};
 const INFLIGHT_MAX: usize = 16;
 /// The pause before failed pulls start again.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
-/// How long one owner's fetch may hold up those from the others.
+/// How long one request may hold up the fetches from other owners. An owner that answers sooner keeps the turn.
 const TURN_MAX: Duration = Duration::from_millis(100);
 /// How often the timeout doubles for a pull that keeps timing out. A large value takes long.
 const DOUBLINGS_MAX: u32 = 5;

@@ -87,7 +87,7 @@ impl Clock {
         Wall(walls.max().expect("there is the last phase") / NANOS_PER_MILLI)
     }
 
-    /// The same, or what peers may have assumed for it. They learn of a jump with a short delay.
+    /// As [`Self::latest_wall`], but the clock runs on for [`HEARD_WITHIN`] after each jump, as its peers assume.
     pub(super) fn latest_assumed_wall(&self, time: Time) -> Wall {
         let assumed = |phase: &ClockPeriod| phase.wall_ns_at(time.min(phase.until + HEARD_WITHIN));
         let walls = self.before.iter().map(|phase| Wall(assumed(phase) / NANOS_PER_MILLI));

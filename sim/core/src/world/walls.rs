@@ -48,8 +48,8 @@ impl World {
     }
 
     /// The latest possible stamp of a write that was requested at `since` and times out now: the
-    /// latest time that any clock has shown, or that peers may have assumed for it. `None` if a node has meanwhile forwarded commands
-    /// without a start deadline.
+    /// latest time that any clock has shown, or that peers may have assumed for it. `None` if a node
+    /// has meanwhile forwarded commands without a start deadline.
     #[must_use]
     pub fn last_stamp(&self, since: Time) -> Option<Wall> {
         let says = |node: &Node| node.handed_on_untimed.is_none_or(|at| at < since);
