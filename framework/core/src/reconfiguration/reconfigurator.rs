@@ -116,6 +116,8 @@ pub struct Reconfigurator {
     learnt: u64,
     /// Whether it was told to leave.
     is_leaving: bool,
+    /// Until when it waits for a ring that admits it, since the members may not have heard in time that it leaves.
+    lingers_until: Option<Instant>,
     has_left: bool,
     /// The epoch of the first ring since the start. `None` until the rest of the node was told of a ring, even if one
     /// was persisted.
@@ -182,6 +184,7 @@ impl Reconfigurator {
             history: History::default(),
             learnt: 0,
             is_leaving: false,
+            lingers_until: None,
             has_left: false,
             first_epoch: None,
         }
@@ -421,7 +424,8 @@ impl Reconfigurator {
 
     pub(super) fn look_whether_left(&mut self, out: &mut Outbox<Out>) {
         let ring = self.voter.ring().map(|ring| &**ring);
-        if !self.has_left && !self.is_sidecar() && policy::has_left(ring, &self.known) {
+        let may_go = !self.has_left && !self.is_sidecar() && self.lingers_until.is_none();
+        if may_go && policy::has_left(ring, &self.known) {
             self.has_left = true;
             out.push(Out::Left);
         }
@@ -493,6 +497,7 @@ impl Actor for Reconfigurator {
             self.next_late(),
             self.strangers.due(),
             self.witness.deadline(),
+            self.lingers_until,
         ]
         .into_iter()
         .flatten()
@@ -503,6 +508,9 @@ impl Actor for Reconfigurator {
         self.enter_kept(now, out);
         if self.strangers.due().is_some_and(|at| at <= now.tick) {
             self.refresh(now, out);
+        }
+        if self.lingers_until.take_if(|at| *at <= now.tick).is_some() {
+            self.look_whether_left(out);
         }
         self.propose_again(now, out);
         if self.told.again_at() <= now.tick {

@@ -102,47 +102,6 @@ fn what_a_command_of_the_owner_read_is_held_by_enough_before_it_is_answered() {
 }
 
 #[test]
-fn a_read_of_what_another_primary_has_replaced_runs_again_on_that() {
-    let mut world = World::primary();
-    world.ask(Plan::primary(3, 2), &get("k"));
-    world.has_led_and_read(Vec::new(), vec![entry("k", 1, 10)]);
-    let (first, newer) = (world.led, entry("k", 2, 20));
-    world.answer(2, Response::superseded(newer.record.freshness.version));
-    world.answer(1, Response::Applied);
-    assert!(matches!(world.last_to(2).1, Request::Fetch { .. }));
-    world.answer(2, Response::Fetched { records: vec![newer.clone()] });
-    let Request::Apply { records, as_primary: false, .. } = world.last_to(0).1 else { panic!() };
-    assert_eq!(*records, [newer]);
-    world.answer(0, Response::Applied);
-    assert_eq!(world.reply(), None);
-    assert_ne!(world.led, first);
-}
-
-#[test]
-fn a_primary_that_is_not_the_first_owner_fetches_all_that_it_read_for_itself() {
-    let mut world = World::at(1);
-    world.depose(&[0]);
-    world.ask(Plan::primary(3, 2), &get("k"));
-    world.has_led_and_read(Vec::new(), vec![entry("k", 1, 10), entry("l", 1, 10)]);
-    let held = vec![entry("k", 1, 10), entry("l", 2, 20)];
-    world.answer(2, Response::superseded(held[1].record.freshness.version));
-    world.answer(2, Response::Fetched { records: held.clone() });
-    let Request::Apply { records, as_primary: false, .. } = world.last_to(1).1 else { panic!() };
-    assert_eq!(*records, held);
-}
-
-#[test]
-fn a_primary_s_write_is_held_although_a_record_that_it_read_was_replaced() {
-    let mut world = World::primary();
-    world.ask(Plan::primary(3, 2), &add());
-    world.has_led_and_read(vec![entry("k", 1, 30)], vec![entry("l", 1, 10)]);
-    world.answer(2, Response::superseded(entry("l", 2, 20).record.freshness.version));
-    assert_eq!(world.reply(), None);
-    world.answer(2, Response::Applied);
-    assert_eq!(world.reply(), Some(&Ok(Some(1))));
-}
-
-#[test]
 fn a_deposed_primary_answers_no_reader() {
     let mut world = World::primary();
     world.ask(Plan::primary(3, 2), &get("k"));

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use crate::actor::{Now, Outbox};
 use crate::change;
 use crate::id::{CallerId, Epoch, NodeName, PartitionId, Seat, check_name};
+use crate::reconfiguration::node_status::Wants;
 use crate::reconfiguration::policy::{self, Change, Order, OrderRefused};
 use crate::reconfiguration::reconfigurator::{Out, Reconfigurator};
 use crate::ring::{FEATURE_LEVEL, Goal, Ring, RingError};
@@ -263,6 +264,9 @@ impl Reconfigurator {
             let is_other_owner = |it: &crate::ring::Member| it.weight > 0 && it.seat() != seat;
             if !ring.members().iter().any(is_other_owner) {
                 return Err(RingError::NoOwners.into());
+            }
+            if ring.member(seat).is_none() && self.known.own().wants == Wants::Stay {
+                self.lingers_until = Some(now.tick + self.settings.patience);
             }
         }
         self.is_leaving = true;

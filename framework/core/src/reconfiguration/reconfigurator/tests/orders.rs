@@ -89,6 +89,24 @@ fn a_node_that_leaves_has_left_when_it_is_no_member() {
 }
 
 #[test]
+fn a_joiner_that_is_told_to_leave_waits_for_a_ring_that_may_admit_it() {
+    for is_admitted in [false, true] {
+        let mut nodes = Nodes::founded(&["a", "b", "c"]);
+        nodes.start("d");
+        nodes.uninformed = Some(seat("d"));
+        nodes.pass(if is_admitted { Duration::from_secs(3) } else { Duration::ZERO });
+        assert_eq!(nodes.members("a").len(), 3 + usize::from(is_admitted));
+        assert_eq!(nodes.members("d"), ["a", "b", "c"]);
+        nodes.order("d", Order::Leave);
+        assert!(nodes.left.is_empty());
+        nodes.uninformed = None;
+        nodes.pass(if is_admitted { LONG } else { Duration::from_millis(1_100) });
+        assert!(nodes.left.contains(&seat("d")));
+        assert_eq!(nodes.members("a"), ["a", "b", "c"]);
+    }
+}
+
+#[test]
 fn the_last_owner_cannot_leave() {
     let mut nodes = Nodes::founded(&["a"]);
     let caller = nodes.order("a", Order::Leave);
