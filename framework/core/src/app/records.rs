@@ -346,6 +346,8 @@ impl Records<'_> {
         };
         let is_obsolete = held == Freshness::NONE && collected.is_above(version);
         let is_in_doubt = held == Freshness::NONE && self.marks.fence.is_above(version);
+        // The other replicas of a led write may lack the later one, and must still get the touch.
+        let is_replaced = held.version > version && !matches!(self.grant, Grant::WriteBehind(_));
         let fence = self.marks.fence.version();
         let touched = match self.grant {
             Grant::Read => return self.overstep(),
@@ -354,7 +356,7 @@ impl Records<'_> {
                 self.effects.is_early = true;
                 return;
             }
-            _ if crate::planted!("touch-undoes-a-write", held.version > version, false) => return,
+            _ if crate::planted!("touch-undoes-a-write", is_replaced, false) => return,
             Grant::Write(by) if is_touched_since(by.stamp) => {
                 return self.meet(Version { stamp: held.touched, ..by });
             }

@@ -157,6 +157,14 @@ fn a_touch_leaves_a_later_write_as_it_is() {
     assert_eq!(world.effects.superseded, None);
 }
 
+#[test]
+fn a_led_touch_is_written_for_the_replicas_that_lack_a_later_write() {
+    let mut world = World::with(Grant::WriteBehind(version(30)), &[entry("k", 1, 20)]);
+    world.records().touch("k", version(10), "v", Some(Wall(5_000)));
+    let touched = Freshness { touched: Stamp(30), expires: 5_000, ..freshness(10) };
+    assert_eq!(world.written("k").freshness, touched);
+}
+
 fn touched_at(stamp: u64) -> Entry {
     let mut entry = entry("k", 1, 10);
     entry.record.freshness.touched = Stamp(stamp);
