@@ -206,6 +206,20 @@ impl History {
         self.0.push(Operation { replaces, ..change });
     }
 
+    /// Takes the outcome of a write for unknown if it was invoked at one of the moments `led`, and lost to an earlier write.
+    /// In a causal namespace, writes without a token are in no order.
+    pub(crate) fn doubt_unordered(&mut self, led: &BTreeSet<Moment>) {
+        let mut newest: BTreeMap<u32, Version> = BTreeMap::new();
+        for write in self.0.iter_mut().filter(|it| it.call.writes()) {
+            let Some(Done { version, .. }) = write.done().copied() else { continue };
+            let newest = newest.entry(write.key).or_default();
+            if version < *newest && led.contains(&write.invoked) {
+                write.outcome = Outcome::Unknown;
+            }
+            *newest = version.max(*newest);
+        }
+    }
+
     /// The history without the reads and listings that found no value.
     #[must_use]
     pub fn without_misses(&self) -> Self {

@@ -340,7 +340,10 @@ impl Subject for Store {
             _ => {}
         }
         appended::check(journal.entries())?;
-        let history = History::of(journal.entries());
+        let mut history = History::of(journal.entries());
+        if settings.promise == Promise::Mixed {
+            history.doubt_unordered(&journal.led().map(|it| it.invoked).collect());
+        }
         check::history(&history, settings)?;
         match settings.promise {
             Promise::Clocked => check::existed::check(&history, journal.entries()),

@@ -391,6 +391,9 @@ impl<'a, S: Subject> Clients<'a, S> {
             Turn::Ask(ask) => (ask.key, ask.plan, true),
             _ => (Key::at(0), app::Plan::new(app::Kind::Read, 1, Need::Majority), false),
         });
+        if matches!(&turn, Turn::Ask(ask) if ask.plan.kind == app::Kind::Led) {
+            self.journal.led.push(place);
+        }
         let is_pause = matches!(turn, Turn::Pause(_));
         let outcome = match reply.map_or(turn, Turn::Done) {
             Turn::Ask(ask) => match world.ask(*node, CallerId(place as u64), ask) {

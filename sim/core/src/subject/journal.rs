@@ -16,6 +16,8 @@ use crate::world::time::Moment;
 pub struct Journal<C, R> {
     entries: Vec<Entry<C, R>>,
     pub(crate) renewals: Vec<Renewal>,
+    /// The indices of the calls that any owner may lead.
+    pub(crate) led: Vec<usize>,
 }
 
 /// One call of one client.
@@ -68,7 +70,7 @@ pub enum Outcome<R> {
 
 impl<C, R> Default for Journal<C, R> {
     fn default() -> Self {
-        Self { entries: Vec::new(), renewals: Vec::new() }
+        Self { entries: Vec::new(), renewals: Vec::new(), led: Vec::new() }
     }
 }
 
@@ -109,6 +111,11 @@ impl<C, R> Journal<C, R> {
     #[must_use]
     pub fn renewals(&self) -> &[Renewal] {
         &self.renewals
+    }
+
+    /// The calls that were made under a [`Plan::led`](peer_ring_core::app::Plan::led).
+    pub fn led(&self) -> impl Iterator<Item = &Entry<C, R>> {
+        self.led.iter().map(|place| &self.entries[*place])
     }
 
     /// The successful calls with their replies.

@@ -5,6 +5,7 @@ use peer_ring_core::failure::Failure;
 use peer_ring_core::record::Version;
 
 use super::*;
+use crate::check::sample;
 use crate::history::Outcome;
 use peer_ring_sim_core::world::NodeIndex;
 use peer_ring_sim_core::world::time::{Moment, Time};
@@ -114,4 +115,18 @@ fn values_come_from_writes_that_may_have_happened() {
     assert!(verdict(history).unwrap_err().contains("said not to have happened"));
     let history = vec![read(1, 2, Some(7)), done(3, 4, put(7), None)];
     assert!(verdict(history).unwrap_err().contains("before it was written"));
+}
+
+#[test]
+fn only_a_led_write_with_a_lower_version_may_lose_to_an_earlier_one() {
+    for (is_led, stamp, is_allowed) in [(true, 4, true), (false, 4, false), (true, 6, false)] {
+        let second = sample::done((3, 4), put(2), None, stamp);
+        let led = is_led.then_some(second.invoked).into_iter().collect();
+        let mut history = History::default();
+        history.begin(sample::done((1, 2), put(1), None, 5));
+        history.begin(second);
+        history.begin(sample::done((5, 6), Call::Get, Some(1), 5));
+        history.doubt_unordered(&led);
+        assert_eq!(check(&history).is_ok(), is_allowed);
+    }
 }
