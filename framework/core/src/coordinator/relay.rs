@@ -6,7 +6,7 @@
 //! Nobody waits for a silent primary. A node that cannot reach it hands the change to the next owner,
 //! which tries the primary too. If the node is that next owner itself, it first lets another owner try.
 //! So one broken link causes a detour, and no contest for the ballot. If the detour is silent too, the next owner proposes
-//! without asking further.
+//! without asking further. If the detour is outbid, the other owners are tried, since one of them may reach the primary.
 //!
 //! A change has a ticket, so it may be handed to another owner although the first may have run it.
 
@@ -429,7 +429,12 @@ impl Coordinator {
             Failure::TimedOut { .. } if self.awaits_late_reply(now, op, out) => Verdict::Wait,
             // An older wire version carries a change as a command of no app.
             Failure::UnknownApp { app: 0 } => Verdict::Pass(index, Some(Failure::OldWire)),
-            Failure::WrongEpoch { .. } if !op.is_relayed() => Verdict::Park(Again::Start, failure),
+            Failure::WrongEpoch { .. } if !op.is_relayed() => {
+                match self.has_other_detour(op, index) {
+                    true => Verdict::Pass(index, Some(failure)),
+                    false => Verdict::Park(Again::Start, failure),
+                }
+            }
             Failure::QuorumNotMet { .. }
             | Failure::OwnersDown { .. }
             | Failure::PrimaryBlank { .. }
@@ -438,6 +443,18 @@ impl Coordinator {
             | Failure::Stopping { .. } => Verdict::Pass(index, Some(failure)),
             _ => Verdict::End(Err(failure)),
         }
+    }
+
+    /// Whether the owner at `index` was a detour, and another is left to try.
+    fn has_other_detour(&self, op: &Op, index: u8) -> bool {
+        let Some(change) = op.change.filter(|it| it.late.is_none() && index != op.primary) else {
+            return false;
+        };
+        let mut untried = op.quorums.of_owners().without(change.tried).iter();
+        untried.any(|it| {
+            let seat = op.seat(it);
+            it != index && it != op.primary && seat != self.seat && self.is_alive(seat)
+        })
     }
 }
 

@@ -261,6 +261,18 @@ fn a_primary_that_fails_with_a_change_does_not_get_it_handed_back() {
     assert_eq!(relayed.detours, crate::change::Relayed::DETOURS_MAX);
 }
 
+#[test]
+fn a_change_whose_detour_is_outbid_goes_to_another_owner_but_not_to_this_one() {
+    for (at, asked) in [(3, &[1, 2][..]), (2, &[1])] {
+        let mut world = World::at(at);
+        world.set_down(&[0]);
+        world.ask(Plan::change(3), &set("k", 1));
+        world.answer(1, Response::Forwarded(Err(Failure::WrongEpoch { may_have_happened: false })));
+        assert_eq!(world.asked(), asked);
+        assert!(world.led.is_none() && world.reply().is_none());
+    }
+}
+
 /// A node that owns nothing has handed the primary a change for two owners. The app now plans three.
 fn with_change_for_two() -> World {
     let mut world = World::at(3);
