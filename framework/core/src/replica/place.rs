@@ -34,8 +34,8 @@ use crate::replica_counts::ReplicaCounts;
 use crate::ring::{Reason, Ring};
 use crate::storage::PersistedPlace;
 
-/// No record has this replica count. A persisted place has it if the replica had caught up under the ring of a recovery.
-/// Its counts then end at the number of owners, which stands for all higher ones.
+/// No record has this replica count. A persisted place has it if the replica had caught up among several owners, without
+/// generations. If they were too few, its counts end at their number, which stands for all higher ones.
 const HEARD: u8 = 0;
 
 /// A replica's role.
@@ -58,7 +58,7 @@ pub(super) struct ReplicaPlace {
     node: NodeId,
     /// Whether the node restarted with its records.
     is_restored: bool,
-    /// The number of owners that it had caught up among, if its persisted place had [`HEARD`].
+    /// The highest count of its persisted place, if that had [`HEARD`].
     heard_among: Option<u8>,
     /// Whether it is a target that may hold obsolete records from an earlier time as an owner.
     has_leftovers: bool,
@@ -132,11 +132,13 @@ impl ReplicaPlace {
         let caught_up = if is_early { ReplicaCounts::ALL } else { self.caught_up };
         // Counts that exclude this position must not carry over to a future position.
         let mut caught_up = caught_up.without(self.not_its());
-        if let Some(owners) = self.ring().and_then(|ring| self.shrunk_to(ring))
+        if let Some(ring) = self.ring().filter(|ring| !ring.has_generations())
+            && let owners @ 2.. = self.owners_in(ring)
             && caught_up.contains(owners)
         {
+            let last = if self.is_short_in(ring) { owners } else { REPLICAS_MAX };
             caught_up =
-                ReplicaCounts::such_that(|n| n == HEARD || n <= owners && caught_up.contains(n));
+                ReplicaCounts::such_that(|n| n == HEARD || n <= last && caught_up.contains(n));
         }
         PersistedPlace {
             is_owner: matches!(self.role, Role::Owner { .. }),
@@ -205,7 +207,13 @@ impl ReplicaPlace {
     fn is_shrunk_by(&self, next: &Ring) -> bool {
         let Some(ring) = self.ring() else {
             // The node may have kept the ring, and stopped before the replica had heard of it.
-            return self.shrunk_to(next).is_some_and(|owners| self.heard_among != Some(owners));
+            let owners = Some(self.owners_in(next));
+            let were_more = match next.reason() {
+                Reason::Recovered => self.heard_among != owners,
+                Reason::Settled if !self.joined.is_none() => false,
+                _ => self.heard_among > owners,
+            };
+            return were_more && self.is_short_in(next) && !next.has_generations();
         };
         let owners = next.owners(self.partition, next.replicas());
         let has_joined = ring.targets(self.partition, ring.target_replicas()) == Some(owners)
@@ -216,18 +224,13 @@ impl ReplicaPlace {
             && !(ring.has_generations() && next.has_generations())
     }
 
-    /// The number of owners, if `ring` is that of a recovery that could have shrunk the partition.
-    fn shrunk_to(&self, ring: &Ring) -> Option<u8> {
-        if ring.reason() != Reason::Recovered || ring.has_generations() || !self.is_short_in(ring) {
-            return None;
-        }
-        ring.owners(self.partition, ring.replicas()).len().try_into().ok()
+    fn owners_in(&self, ring: &Ring) -> u8 {
+        ring.owners(self.partition, ring.replicas()).len().try_into().unwrap_or(REPLICAS_MAX)
     }
 
     /// Whether the partition has several owners in `ring`, but fewer than it is to have.
     fn is_short_in(&self, ring: &Ring) -> bool {
-        let owners = ring.owners(self.partition, ring.replicas());
-        (2..ring.register(REPLICAS_MAX).into()).contains(&owners.len())
+        (2..ring.register(REPLICAS_MAX)).contains(&self.owners_in(ring))
     }
 
     /// The replica counts too small to include this replica. It holds no records with those counts.

@@ -542,10 +542,21 @@ fn a_join_does_not_hold_among_as_many_other_owners() {
 }
 
 #[test]
-fn an_owner_counts_after_a_restart_under_a_later_ring_than_that_of_the_recovery() {
+fn an_owner_copies_once_after_a_restart_under_a_later_ring_than_that_of_the_recovery() {
     let ring = sample::ring(&["a", "b", "c"]);
     let later = Arc::new(without(&ring, &["c"]).hold(Wall::default(), true));
-    assert!(restarted(&World::at("a", &ring), &later).counts());
+    let mut world = restarted(&World::at("a", &ring), &later);
+    assert!(!world.counts());
+    world.tell(In::CaughtUp(ReplicaCounts::ALL));
+    assert!(restarted(&world, &later).counts());
+}
+
+#[test]
+fn an_owner_among_few_counts_after_a_restart_if_they_were_no_more_before() {
+    let later = Arc::new(sample::ring(&["a", "b"]).hold(Wall::default(), true));
+    for before in [&["a"][..], &["a", "b"]] {
+        assert!(restarted(&World::at("a", &sample::ring(before)), &later).counts());
+    }
 }
 
 #[test]
