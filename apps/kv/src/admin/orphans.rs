@@ -1,7 +1,8 @@
 //! The sweep for [orphans](crate::collection::Orphans): pages of collections that are gone.
 //!
 //! A node searches the partitions in which it has proposed a write of a large collection, for as long as they have
-//! pages. In case it has missed one, it searches all whose primary it is after each new ring, and now and then.
+//! pages. In case it has missed one, it searches all whose primary it is after each new ring, and now and then. A
+//! cluster that was founded while it ran has had no earlier writes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
@@ -11,6 +12,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use peer_ring::{Failure, Handle, Key};
 use peer_ring_core::key::Partitions;
+use peer_ring_core::ring::Reason;
 
 use crate::app::{Action, Command, Kv, Quorum, Reply};
 use crate::collection::{Answer, Call, Orphans, position_of_pages};
@@ -38,6 +40,10 @@ pub(super) async fn sweep(handle: &Handle<Kv>) -> Infallible {
         tokio::time::sleep(SWEEP_EVERY).await;
         let Some(ring) = handle.view().ring.clone().filter(|_| handle.is_ready()) else { continue };
         let partitions = ring.partitions();
+        let is_of_this_run = ring.decided_at().after(handle.started().elapsed()) >= handle.wall();
+        if ring.reason() == Reason::Founded && is_of_this_run {
+            all_swept.get_or_insert((ring.epoch(), Instant::now()));
+        }
         let is_recent =
             |(epoch, at): (_, Instant)| epoch == ring.epoch() && at.elapsed() < SWEEP_ALL_EVERY;
         if !all_swept.is_some_and(is_recent) {
