@@ -313,8 +313,7 @@ pub enum Response {
     },
     /// To [`Request::Execute`]: nothing was written, because this replica holds a newer version. To
     /// [`Request::Forward`] with a stamp: too many replicas hold a newer version, and the write
-    /// needs a later stamp. To a primary's [`Request::Apply`]: an earlier primary may have replaced one of the
-    /// records. [`Response::Applied`] follows, since older releases wait for that.
+    /// needs a later stamp.
     Superseded {
         /// The newest version encountered.
         by: Version,

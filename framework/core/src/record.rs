@@ -53,7 +53,7 @@ pub struct Freshness {
     /// The version of the value.
     pub version: Version,
     /// When its expiry was last changed, or a mixed [change](crate::change) last amended it; zero if
-    /// never.
+    /// never. A [primary](crate::app::Plan::primary) command that is no change leaves a 1 or a 2 instead of zero.
     pub touched: Stamp,
     /// When it expires, in milliseconds since the Unix epoch; zero if never.
     pub expires: u64,
@@ -62,6 +62,15 @@ pub struct Freshness {
 impl Freshness {
     /// The freshness of a key that was never written.
     pub const NONE: Self = Self { version: Version::NONE, touched: Stamp::ZERO, expires: 0 };
+
+    /// The touch of a primary's record until a write quorum is known to have it. See `replica/provisional.rs`.
+    pub(crate) const PROVISIONAL: Stamp = Stamp(1);
+    /// Its touch from then on.
+    pub(crate) const COMMITTED: Stamp = Stamp(2);
+
+    pub(crate) fn is_provisional(&self) -> bool {
+        self.touched == Self::PROVISIONAL
+    }
 
     /// Whether a replica may take a record of this freshness; see [`Version::is_credible`].
     #[must_use]

@@ -31,6 +31,7 @@ mod message;
 mod metadata;
 mod page;
 mod place;
+mod provisional;
 mod pull;
 mod replied;
 mod room;
@@ -84,6 +85,7 @@ use collect::Collector;
 use hints::Hints;
 use page::Page;
 use place::ReplicaPlace;
+use provisional::Term;
 use pull::Pull;
 use replied::Replied;
 
@@ -123,6 +125,7 @@ pub struct ReplicaStore {
     full: Option<Arc<Groups>>,
     hints: Hints,
     replied: Replied,
+    term: Term,
     displaced: Displaced,
     collector: Collector,
     acceptor: Acceptor,
@@ -180,6 +183,7 @@ impl ReplicaStore {
             full: None,
             hints: Hints::default(),
             replied: Replied::default(),
+            term: Term::default(),
             displaced: Displaced::default(),
             collector: Collector::default(),
             acceptor: Acceptor::default(),
@@ -274,11 +278,6 @@ impl ReplicaStore {
                 }
                 let mut epochs = records.iter().map(|it| it.record.freshness.version.epoch);
                 let counts = epochs.all(|epoch| self.place.counts_for(epoch));
-                if let Some(by) =
-                    (*as_primary && counts).then(|| self.written_in_between(records)).flatten()
-                {
-                    out.push(Out::Answer { to: from, id, response: Response::superseded(by) });
-                }
                 match is_write.then(|| self.checked_above_any(records)).flatten() {
                     Some(by) => self.answer_if(counts, Response::superseded(by)),
                     None => self.answer_if(counts, Response::Applied),

@@ -18,10 +18,8 @@
 //! an unacknowledged command and exist only at this primary, so they could be lost with the primary
 //! after the reader has seen them. Records found by a scan are not sent.
 //!
-//! A record that was read is sent with its old version. Since it was written, another primary may have left an
-//! unacknowledged write of the same key, which has a higher version. A replica that holds that write says so. If the command
-//! wrote nothing, the primary fetches the write and runs the command again. If no confirming replica holds it, it may still
-//! replace the record later. Commands that run as changes do not have this problem.
+//! A primary's records are provisional (`replica/provisional.rs`). Once a write quorum has accepted them, they are sent
+//! again as committed. No client waits for that.
 //!
 //! Records rejected because of the ring are resent. For a primary command, this happens only if
 //! this node has been primary without interruption. Otherwise another primary may have led commands
@@ -31,13 +29,14 @@ use bytes::Bytes;
 
 use crate::actor::{Now, Outbox};
 use crate::app::Kind;
-use crate::coordinator::op::{Again, Client, Op, Replicate, Stage, Stale, is_about_the_ring};
+use crate::coordinator::op::{Again, Client, Op, Replicate, Stage, is_about_the_ring};
 use crate::coordinator::{Coordinator, Out, Verdict};
 use crate::entry::Entry;
 use crate::id::{RequestId, Seat};
 use crate::peer::{Request, Response};
 use crate::quorum::{Replicas, Tally};
 use crate::rare::{Mark, reached};
+use crate::record::Freshness;
 use crate::refusal::Refusal;
 use crate::replica::{ExecutedAndReplicated, Leader};
 use crate::view::PeerState;
@@ -134,6 +133,7 @@ impl Coordinator {
             );
         }
         if tally.is_met() || !(has_written || is_confirmed) {
+            self.commit(&op, &records, out);
             return self.end(&op, Ok(reply), out);
         }
         op.is_maybe_written |= has_written;
@@ -188,16 +188,8 @@ impl Coordinator {
         response: &Response,
         out: &mut Outbox<Out>,
     ) -> Verdict {
-        let (is_primary, own) = (op.plan.kind == Kind::Primary, op.index_of(self.seat));
-        if let Stage::Replicate(Replicate { tally, records, has_written, .. }) = &mut op.stage {
+        if let Stage::Replicate(Replicate { tally, .. }) = &mut op.stage {
             match response {
-                Response::Superseded { .. } if is_primary && !*has_written => {
-                    let replica = own.expect("only an owner leads");
-                    let stale = |it: &Entry| Stale { replica, key: it.key.clone(), source: index };
-                    let stale = records.iter().map(stale).collect();
-                    return Verdict::WaitAs(self.begin_repair(op, &[], None, stale, out));
-                }
-                Response::Superseded { .. } if is_primary => false,
                 Response::Applied => tally.agree(index),
                 Response::Refused(_) | Response::Superseded { .. } => tally.fail(index),
                 Response::Executed { .. }
@@ -211,7 +203,23 @@ impl Coordinator {
                 | Response::Alive { .. } => false,
             };
         }
+        if let Stage::Replicate(Replicate { tally, records, .. }) = &op.stage
+            && tally.is_met()
+        {
+            self.commit(op, records, out);
+        }
         judge_replication(op)
+    }
+
+    /// Tells all replicas that a write quorum has accepted the provisional ones among `records`.
+    fn commit(&mut self, op: &Op, records: &[Entry], out: &mut Outbox<Out>) {
+        let provisional = records.iter().filter(|it| it.record.freshness.is_provisional());
+        let mut committed: Vec<_> = provisional.cloned().collect();
+        if !committed.is_empty() {
+            committed.iter_mut().for_each(|it| it.record.freshness.touched = Freshness::COMMITTED);
+            let id = self.ids.draw();
+            self.replicate(op, id, &committed, None, out);
+        }
     }
 
     /// Resends the records of an already executed command to all current replicas.

@@ -115,26 +115,22 @@ impl ReplicaStore {
         if self.effects.superseded.is_some() {
             return Err(Refusal::NotReady.into());
         }
-        let records = std::mem::take(&mut self.effects.writes);
+        let mut records = std::mem::take(&mut self.effects.writes);
         let seen = seen::entries(self.effects.take_seen()).unwrap_or_default();
         let is_written = |key: &Bytes| records.iter().any(|entry| entry.key == *key);
         let read = seen.into_iter().map(|(key, _)| key).filter(|key| !is_written(key));
         let read = Page::of(self.table.as_ref(), read).into_records();
-        let read = read.map_err(|miss| self.abandon(app, miss))?;
+        let mut read = read.map_err(|miss| self.abandon(app, miss))?;
+        if leader == Leader::Primary {
+            self.term.lead(past_fence);
+            let fence = self.collector.heard().fence.stamp;
+            self.term.mark(self.table.as_ref(), fence, &mut records, &mut read);
+            let stamps = records.iter().map(|it| it.record.freshness.version.stamp);
+            self.effects.latest = stamps.fold(self.effects.latest, Stamp::max);
+        }
         self.merge(&records, Watermark::NONE)?;
         let retired = std::mem::take(&mut self.effects.retired);
         Ok(ExecutedAndReplicated { reply, records, read, retired, latest: self.effects.latest })
-    }
-
-    /// A version that replaces one of the `records` that a primary has read, and is of a layout between that record's and
-    /// the present one. Another primary may have led then.
-    pub(super) fn written_in_between(&self, records: &[Entry]) -> Option<Version> {
-        let present = self.place.layout_epoch();
-        records.iter().find_map(|Entry { key, record }| {
-            let read = Some(record.freshness.version.epoch).filter(|it| *it < present)?;
-            let held = self.table.get(key)?.freshness.version;
-            (read < held.epoch && held.epoch < present).then_some(held)
-        })
     }
 
     pub(super) fn run(

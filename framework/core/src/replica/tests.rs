@@ -7,6 +7,7 @@ mod laying_out;
 mod listing;
 mod merging;
 mod paging;
+mod provisional;
 mod refusing;
 
 use std::ops::ControlFlow;
@@ -136,6 +137,11 @@ impl World {
     }
 }
 
+fn provisional(mut entry: Entry) -> Entry {
+    entry.record.freshness.touched = Freshness::PROVISIONAL;
+    entry
+}
+
 fn execute(note: &Note, stamp: Option<u64>) -> Request {
     Request::Execute(Execute {
         partition: PartitionId(0),
@@ -191,14 +197,14 @@ fn a_primary_stamps_past_what_it_holds() {
     world.apply(vec![entry("k", 1, 90)]);
     let led = world.lead(&Note::Add("k".into(), 2), 10).unwrap();
     assert_eq!(led.latest, Stamp(91));
-    assert_eq!(led.records, [entry("k", 3, 91)]);
+    assert_eq!(led.records, [provisional(entry("k", 3, 91))]);
 }
 
 #[test]
 fn a_key_written_twice_by_one_command_keeps_the_last_value() {
     let mut world = World::primary();
     let led = world.lead(&Note::Twice("k".into()), 10).unwrap();
-    assert_eq!(led.records, [entry("k", 2, 10)]);
+    assert_eq!(led.records, [provisional(entry("k", 2, 10))]);
     assert_eq!(world.read("k"), Some(2));
 }
 

@@ -129,7 +129,7 @@ impl Names {
             return "nothing".to_owned();
         };
         let mut told = format!("what was written {}", self.version(freshness.version));
-        if freshness.touched != Stamp::ZERO {
+        if freshness.touched.wall() != Stamp::ZERO.wall() {
             told += &format!(", touched at {}", self.time(freshness.touched.wall()));
         }
         if let Some(at) = freshness.expiry() {

@@ -4,6 +4,7 @@ use super::*;
 use crate::actor::Wall;
 use crate::change::{Ballot, Computed, Ran, Snapshot, Step, Task, TaskResult, Vote, Voted};
 use crate::id::NamespaceId;
+use crate::record::Freshness;
 
 fn add() -> Note {
     Note::Add("k".into(), 1)
@@ -99,6 +100,31 @@ fn what_a_command_of_the_owner_read_is_held_by_enough_before_it_is_answered() {
     assert_eq!(*records, [entry("k", 1, 10)]);
     world.pass(Duration::from_secs(1));
     assert!(!world.reply().unwrap().as_ref().unwrap_err().may_have_happened());
+}
+
+#[test]
+fn provisional_records_are_committed_at_all_replicas_once_a_quorum_has_them() {
+    let touched = |key, touched| {
+        let mut entry = entry(key, 1, 10);
+        entry.record.freshness.touched = touched;
+        entry
+    };
+    let [provisional, committed] = [Freshness::PROVISIONAL, Freshness::COMMITTED]
+        .map(|it| [touched("k", it), touched("l", it)]);
+    for w in [1, 2, 3] {
+        let mut world = World::primary();
+        world.ask(Plan::primary(3, w), &add());
+        let read = vec![provisional[1].clone(), entry("m", 1, 10)];
+        world.has_led_and_read(vec![provisional[0].clone()], read);
+        for index in 1..usize::from(w) {
+            assert!(!world.asked().contains(&0), "no quorum has them");
+            world.answer(index, Response::Applied);
+        }
+        for index in 0..3 {
+            let Request::Apply { records, .. } = world.last_to(index).1 else { panic!() };
+            assert_eq!(*records, committed[..usize::from(w.min(2))]);
+        }
+    }
 }
 
 #[test]

@@ -1,0 +1,90 @@
+//! The records that a primary marks as provisional, and those that it renews.
+
+use super::*;
+use crate::record::Record;
+use crate::watermarks::Watermark;
+
+fn touched(key: &str, at: u64, touched: Stamp) -> Entry {
+    let mut entry = entry(key, 1, at);
+    (entry.record.freshness.touched, entry.record.freshness.expires) = (touched, 9_000);
+    entry
+}
+
+fn renewed_as(version: Version) -> Freshness {
+    Freshness { version, touched: Freshness::PROVISIONAL, expires: 9_000 }
+}
+
+/// A primary whose term has begun with a command at the stamp 50.
+fn leading() -> World {
+    let mut world = World::primary();
+    world.lead(&get("other"), 50).unwrap();
+    world
+}
+
+#[test]
+fn only_a_primary_s_writes_are_provisional() {
+    for leader in [Leader::Primary, Leader::Owner, Leader::Writer] {
+        let (app, command, stamp) = (AppId::of(sample::APP), encode(&set("k", 1)), version(10));
+        let input = In::ExecuteAndReplicate { id: ID, app, command, stamp, n: 3, leader };
+        let Some(Out::ExecutedAndReplicated { outcome, .. }) = World::primary().tell(input).pop()
+        else {
+            panic!()
+        };
+        let is_provisional = outcome.unwrap().records[0].record.freshness.is_provisional();
+        assert_eq!(is_provisional, leader == Leader::Primary);
+    }
+}
+
+#[test]
+fn a_provisional_record_of_an_earlier_term_is_renewed_once_at_the_start_of_this_one() {
+    let (mut world, left) = (leading(), touched("k", 10, Freshness::PROVISIONAL));
+    world.apply(vec![left.clone()]);
+    let record = Record { freshness: renewed_as(version(50)), ..left.record };
+    let renewed = [Entry { record, ..left }];
+    let led = world.lead(&get("k"), 60).unwrap();
+    assert_eq!((&led.records[..], &led.read[..]), (&renewed[..], &[][..]));
+    let led = world.lead(&get("k"), 70).unwrap();
+    assert_eq!((&led.records[..], &led.read[..]), (&[][..], &renewed[..]));
+}
+
+#[test]
+fn any_other_record_that_a_primary_reads_keeps_its_version() {
+    for touch in [Stamp::ZERO, Freshness::COMMITTED, Stamp(20)] {
+        let (mut world, held) = (leading(), touched("k", 10, touch));
+        world.apply(vec![held.clone()]);
+        let led = world.lead(&get("k"), 60).unwrap();
+        assert_eq!((led.records, led.read), (vec![], vec![held]));
+    }
+}
+
+#[test]
+fn a_new_layout_begins_a_term() {
+    let mut term = Term::default();
+    let later = Version { epoch: version(0).epoch.next(), ..version(5) };
+    [version(50), later, version(60)].into_iter().for_each(|stamp| term.lead(stamp));
+    let left = touched("k", 55, Freshness::PROVISIONAL);
+    let renewed = marked(&term, &left, Stamp::ZERO, None);
+    assert_eq!(renewed, renewed_as(Version { stamp: Stamp(56), ..later }));
+    assert_eq!(marked(&term, &left, Stamp(80), None).version.stamp, Stamp(80), "the fence");
+}
+
+#[test]
+fn a_touch_of_a_provisional_record_is_provisional_and_that_of_another_stays_a_touch() {
+    let mut term = Term::default();
+    term.lead(version(50));
+    let touch = touched("k", 55, Stamp(60));
+    let held = touched("k", 55, Freshness::PROVISIONAL);
+    assert_eq!(marked(&term, &held, Stamp::ZERO, Some(&touch)), renewed_as(version(56)));
+    let held = touched("k", 55, Freshness::COMMITTED);
+    assert_eq!(marked(&term, &held, Stamp::ZERO, Some(&touch)), touch.record.freshness);
+}
+
+/// What a command writes that has read `held`, or has `written` over it.
+fn marked(term: &Term, held: &Entry, fence: Stamp, written: Option<&Entry>) -> Freshness {
+    let mut world = World::primary();
+    world.store.merge(std::slice::from_ref(held), Watermark::NONE).unwrap();
+    let mut read = Vec::from_iter(written.is_none().then(|| held.clone()));
+    let mut written = Vec::from_iter(written.cloned());
+    term.mark(world.store.table.as_ref(), fence, &mut written, &mut read);
+    written[0].record.freshness
+}
