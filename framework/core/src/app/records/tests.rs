@@ -158,6 +158,13 @@ fn a_touch_leaves_a_later_write_as_it_is() {
 }
 
 #[test]
+fn a_primary_s_touch_leaves_a_later_write_as_it_is() {
+    let mut world = World::leading(30, &[entry("k", 1, 20)]);
+    world.records().touch("k", version(10), "v", Some(Wall(5_000)));
+    assert!(world.effects.writes.is_empty());
+}
+
+#[test]
 fn a_led_touch_is_written_for_the_replicas_that_lack_a_later_write() {
     let mut world = World::with(Grant::WriteBehind(version(30)), &[entry("k", 1, 20)]);
     world.records().touch("k", version(10), "v", Some(Wall(5_000)));

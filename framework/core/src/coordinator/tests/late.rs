@@ -273,6 +273,22 @@ fn a_change_whose_detour_is_outbid_goes_to_another_owner_but_not_to_this_one() {
     }
 }
 
+#[test]
+fn a_change_waits_if_the_primary_is_outbid_or_every_detour_that_is_alive() {
+    for (down, outbid) in [(&[][..], &[0][..]), (&[0], &[1, 2]), (&[0, 2], &[1])] {
+        let ring = sample::ring_with(1, 4, &["a", "b", "c", "d"]);
+        let mut world = World::on(ring, 3, Settings::default());
+        world.set_down(down);
+        world.ask(Plan::change(4), &set("k", 1));
+        for index in outbid {
+            let failure = Failure::WrongEpoch { may_have_happened: false };
+            world.answer(*index, Response::Forwarded(Err(failure)));
+        }
+        assert_eq!(world.asked(), outbid);
+        assert!(world.led.is_none() && world.reply().is_none());
+    }
+}
+
 /// A node that owns nothing has handed the primary a change for two owners. The app now plans three.
 fn with_change_for_two() -> World {
     let mut world = World::at(3);

@@ -103,6 +103,23 @@ fn what_a_command_of_the_owner_read_is_held_by_enough_before_it_is_answered() {
 }
 
 #[test]
+fn a_provisional_record_that_was_read_is_committed_only_if_a_quorum_accepts_it() {
+    for is_accepted in [false, true] {
+        let (mut world, mut read) = (World::primary(), entry("k", 1, 10));
+        read.record.freshness.touched = Freshness::PROVISIONAL;
+        world.ask(Plan::primary(3, 2), &get("k"));
+        world.has_led_and_read(Vec::new(), vec![read]);
+        world.refuse(1, Refusal::OutOfMemory);
+        match is_accepted {
+            true => world.answer(2, Response::Applied),
+            false => world.refuse(2, Refusal::OutOfMemory),
+        }
+        assert_eq!(world.reply().unwrap().is_ok(), is_accepted);
+        assert_eq!(world.asked().contains(&0), is_accepted);
+    }
+}
+
+#[test]
 fn provisional_records_are_committed_at_all_replicas_once_a_quorum_has_them() {
     let touched = |key, touched| {
         let mut entry = entry(key, 1, 10);

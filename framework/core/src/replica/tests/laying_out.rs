@@ -552,6 +552,31 @@ fn an_owner_copies_once_after_a_restart_under_a_later_ring_than_that_of_the_reco
 }
 
 #[test]
+fn after_a_restart_a_move_to_fewer_owners_spares_the_copy_only_if_it_had_joined() {
+    for has_joined in [false, true] {
+        let (ring, fewer) = rings(&["a", "b"]);
+        let mut world = World::at("a", &ring);
+        world.learn(&fewer);
+        if has_joined {
+            world.store.place.set_joined(ReplicaCounts::ALL);
+        }
+        let settled = Arc::new(fewer.settle(Wall::default()));
+        assert_eq!(restarted(&world, &settled).counts(), has_joined);
+    }
+}
+
+#[test]
+fn an_owner_copies_after_a_restart_under_a_recovery_if_its_place_names_no_owners() {
+    let ring = sample::ring(&["a", "b", "c"]);
+    let before = World::at("a", &ring);
+    let mut place = before.store.place.persisted();
+    place.caught_up = ReplicaCounts::such_that(|n| n > 0);
+    let mut world = World::new(before.store.seat, NodeId::default(), Arc::clone(&ring));
+    world.store.restore(place);
+    assert_eq!(world.learn(&without(&ring, &["c"])), Some(recover()));
+}
+
+#[test]
 fn an_owner_among_few_counts_after_a_restart_if_they_were_no_more_before() {
     let later = Arc::new(sample::ring(&["a", "b"]).hold(Wall::default(), true));
     for before in [&["a"][..], &["a", "b"]] {

@@ -79,6 +79,42 @@ fn a_touch_of_a_provisional_record_is_provisional_and_that_of_another_stays_a_to
     assert_eq!(marked(&term, &held, Stamp::ZERO, Some(&touch)), touch.record.freshness);
 }
 
+#[test]
+fn a_write_or_delete_of_a_provisional_record_is_provisional_under_its_own_version() {
+    for note in [set("k", 2), Note::Drop("k".into())] {
+        let mut world = leading();
+        world.apply(vec![provisional(entry("k", 1, 10))]);
+        let written = world.lead(&note, 60).unwrap().records[0].record.freshness;
+        assert_eq!(written, provisional(entry("k", 2, 60)).record.freshness);
+    }
+}
+
+#[test]
+fn a_primary_renews_under_its_own_id_at_the_present_fence_and_tells_its_clock() {
+    let (mut world, mut left) = (leading(), touched("k", 10, Freshness::PROVISIONAL));
+    left.record.freshness.version.node = NodeId(8);
+    world.apply(vec![left]);
+    let fence = Watermark::past(freshness(79));
+    let marks = crate::watermarks::Watermarks { fence, ..Default::default() };
+    world.store.set_marks(world.now, marks, &mut Outbox::new());
+    let led = world.lead(&get("k"), 60).unwrap();
+    assert_eq!(led.records[0].record.freshness, renewed_as(version(80)));
+    assert_eq!(led.latest, Stamp(80));
+}
+
+#[test]
+fn a_renewed_touch_keeps_the_epoch_of_a_later_layout() {
+    let mut term = Term::default();
+    term.lead(version(50));
+    let later = |at| Version { epoch: version(0).epoch.next(), ..version(at) };
+    let [held, touch] = [Freshness::PROVISIONAL, Stamp(60)].map(|it| {
+        let mut entry = touched("k", 55, it);
+        entry.record.freshness.version = later(55);
+        entry
+    });
+    assert_eq!(marked(&term, &held, Stamp::ZERO, Some(&touch)), renewed_as(later(56)));
+}
+
 /// What a command writes that has read `held`, or has `written` over it.
 fn marked(term: &Term, held: &Entry, fence: Stamp, written: Option<&Entry>) -> Freshness {
     let mut world = World::primary();

@@ -107,6 +107,21 @@ fn a_joiner_that_is_told_to_leave_waits_for_a_ring_that_may_admit_it() {
 }
 
 #[test]
+fn a_joiner_lingers_for_its_patience_from_the_first_order_to_leave() {
+    let mut nodes = Nodes::founded(&["a", "b", "c"]);
+    nodes.start("d");
+    nodes.uninformed = Some(seat("d"));
+    nodes.pass(Duration::from_millis(30));
+    nodes.order("d", Order::Leave);
+    nodes.uninformed = None;
+    nodes.pass(Duration::from_millis(990));
+    nodes.order("d", Order::Leave);
+    assert!(nodes.left.is_empty());
+    nodes.pass(Duration::from_millis(10));
+    assert!(nodes.left.contains(&seat("d")));
+}
+
+#[test]
 fn the_last_owner_cannot_leave() {
     let mut nodes = Nodes::founded(&["a"]);
     let caller = nodes.order("a", Order::Leave);
