@@ -393,6 +393,9 @@ impl ReplicaStore {
         before.iter().for_each(|before| self.recount_suspects(&ring, before));
         if has_new_layout {
             self.checkpointer.restart();
+            if before.is_some() {
+                self.term.begin(self.place.layout_epoch());
+            }
             let is_recovered = self.provenance().generation != ring.generation(self.partition)
                 || before.as_ref().is_some_and(|it| ring.is_recovered_since(it));
             self.follow_merge(out);
@@ -470,6 +473,9 @@ impl Actor for ReplicaStore {
             }
             In::ExecuteAndReplicate { id, app, ref command, stamp, n, leader } => {
                 let as_primary = leader == Leader::Primary;
+                if as_primary {
+                    self.term.lead(stamp);
+                }
                 let begins = |wants| out.push(Out::Wants(wants));
                 let is_fit = self.place.check_lead(n, as_primary, begins).map_err(NotDone::from);
                 let answer = |outcome| Out::ExecutedAndReplicated { id, outcome };

@@ -122,7 +122,6 @@ impl ReplicaStore {
         let read = Page::of(self.table.as_ref(), read).into_records();
         let mut read = read.map_err(|miss| self.abandon(app, miss))?;
         if leader == Leader::Primary {
-            self.term.lead(past_fence);
             let fence = self.collector.heard().fence.stamp;
             self.term.mark(self.table.as_ref(), fence, &mut records, &mut read);
             let stamps = records.iter().map(|it| it.record.freshness.version.stamp);

@@ -11,22 +11,29 @@
 
 use crate::entry::Entry;
 use crate::hlc::Stamp;
+use crate::id::Epoch;
 use crate::record::{Freshness, Version};
 use crate::table::Table;
 
 /// The time in which one run of a node leads under one layout.
 #[derive(Default)]
 pub(super) struct Term {
-    /// The version of its first command.
+    /// Its lowest version: the start of the layout or, if an earlier run may have led in that, this run's first command.
     first: Version,
 }
 
 impl Term {
-    /// Notes a command of the primary.
+    /// Notes a layout that has begun during this run.
+    pub fn begin(&mut self, epoch: Epoch) {
+        self.first = Version { epoch, ..Version::NONE };
+    }
+
+    /// Notes a command for the primary. The first one starts the copy of all that was acknowledged before it.
     pub fn lead(&mut self, stamp: Version) {
         if self.first.epoch < stamp.epoch {
             self.first = stamp;
         }
+        self.first.node = stamp.node;
     }
 
     /// Makes a command's `written` records provisional, and moves those to them that it has `read` and must renew. `table` does

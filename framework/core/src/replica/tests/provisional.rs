@@ -48,6 +48,47 @@ fn a_provisional_record_of_an_earlier_term_is_renewed_once_at_the_start_of_this_
 }
 
 #[test]
+fn a_renewed_record_stays_below_the_plain_writes_of_a_new_layout() {
+    let mut world = leading();
+    world.apply(vec![touched("k", 10, Freshness::PROVISIONAL)]);
+    let deposed = world.ring.depose(Wall::default(), vec![world.store.seat]);
+    for ring in [deposed.clone(), deposed.depose(Wall::default(), Vec::new())] {
+        world.ring = Arc::new(ring);
+        world.tell(In::Ring(Arc::clone(&world.ring)));
+    }
+    let epoch = world.since();
+    let led = world.lead_after_a_copy(Version { epoch, ..version(70) });
+    assert_eq!(led.records[0].record.freshness, renewed_as(Version { epoch, ..version(11) }));
+}
+
+#[test]
+fn after_a_restart_it_stays_below_those_that_follow_the_start_of_the_copy() {
+    let mut world = World::primary();
+    world.apply(vec![touched("k", 10, Freshness::PROVISIONAL)]);
+    world.store.place.stop_leading();
+    let led = world.lead_after_a_copy(version(70));
+    assert_eq!(led.records[0].record.freshness, renewed_as(version(70)));
+}
+
+impl World {
+    /// Reads `k` as a new primary: first at `stamp`, and again later when it has copied.
+    fn lead_after_a_copy(&mut self, stamp: Version) -> ExecutedAndReplicated {
+        let lead = |world: &mut Self, stamp| {
+            let (app, command, leader) =
+                (AppId::of(sample::APP), encode(&get("k")), Leader::Primary);
+            let input = In::ExecuteAndReplicate { id: ID, app, command, stamp, n: 3, leader };
+            let Some(Out::ExecutedAndReplicated { outcome, .. }) = world.tell(input).pop() else {
+                panic!()
+            };
+            outcome
+        };
+        assert_eq!(lead(self, stamp).err(), Some(Refusal::NotReady));
+        self.store.place.set_leads(ReplicaCounts::ALL);
+        lead(self, Version { stamp: Stamp(stamp.stamp.0 + 100), ..stamp }).unwrap()
+    }
+}
+
+#[test]
 fn any_other_record_that_a_primary_reads_keeps_its_version() {
     for touch in [Stamp::ZERO, Freshness::COMMITTED, Stamp(20)] {
         let (mut world, held) = (leading(), touched("k", 10, touch));
