@@ -1,5 +1,6 @@
 //! What a node settles before it stops: whether it hands its partitions off, and that no other node stops with it.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures::FutureExt;
@@ -9,7 +10,7 @@ use peer_ring_core::options::Options;
 use peer_ring_core::peer::CAST_WIRE_MIN;
 use peer_ring_core::reconfiguration::node_status::Wants;
 use peer_ring_core::reconfiguration::policy::{HeldBack, Stuck};
-use peer_ring_core::ring::FEATURE_LEVEL;
+use peer_ring_core::ring::{FEATURE_LEVEL, Ring};
 use peer_ring_core::wiring::Control;
 use peer_ring_discovery::Source;
 
@@ -22,6 +23,8 @@ use crate::operating::readiness::NotYet;
 /// A node that stops for good gives up its handoff when the ring could not change for so many checks in a row.
 const STUCK_CHECKS_MAX: u32 = 10;
 const CHECK_EVERY: Duration = Duration::from_secs(1);
+/// How long a node that is no member may take to withdraw its wish to join.
+const WITHDRAWAL_MAX: Duration = Duration::from_secs(10);
 /// The longest reservation.
 const RESERVED_MAX: Duration = Duration::from_secs(3_600);
 
@@ -109,12 +112,16 @@ impl HandleState {
         {
             return;
         }
+        let is_waiting = |ring: &Arc<Ring>| ring.member(self.name.seat()).is_none();
+        let is_waiting = self.view.borrow().ring.as_ref().is_some_and(is_waiting);
         let timeout = match (departure, self.without_itself().await) {
             (_, Some((_, Some(misfit)))) => {
                 return tracing::warn!("this node stops without leaving: {misfit}");
             }
             (Departure::Configured(timeout), _) => *timeout,
             (Departure::IfForGood(_, timeout), Some((0, None))) => *timeout,
+            // The members may be admitting it just now, and would then wait for it.
+            (Departure::IfForGood(_, timeout), _) if is_waiting => WITHDRAWAL_MAX.min(*timeout),
             (Departure::IfForGood(_, timeout), _) => {
                 tokio::select! {
                     biased;

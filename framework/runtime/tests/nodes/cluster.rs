@@ -5,6 +5,7 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::time::Duration;
 
 use futures::future::join_all;
+use peer_ring::core::reconfiguration::policy::ChangeMode;
 use peer_ring::{App, Config, Failure, Key, Node, NodeName, Plan, Records, Sighting, WireVersion};
 use peer_ring_testkit::log::Log;
 use peer_ring_testkit::ports::free_address;
@@ -236,6 +237,22 @@ async fn a_node_without_a_directory_hands_off_when_it_stops_if_enough_others_sta
     assert_eq!(nodes[0].handle().can_serve(), Ok(()));
     nodes.pop().unwrap().stop().await;
     assert!(nodes[0].handle().can_serve().unwrap_err().to_string().contains("no majority"));
+}
+
+#[actix_rt::test]
+async fn a_node_that_is_stopped_while_it_waits_to_join_withdraws_first() {
+    let mut configs = configs(2);
+    configs[0].members.truncate(1);
+    configs.iter_mut().for_each(|it| it.changes.mode = ChangeMode::Manual);
+    let member = start_all(&configs[..1]).await.remove(0);
+    let joiner = start(&configs[1]).await;
+    while joiner.handle().view().ring.is_none() {
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+    joiner.hand_over().await;
+    assert!(joiner.handle().has_left());
+    joiner.stop().await;
+    member.ask(put("a", "b")).await.unwrap();
 }
 
 #[actix_rt::test]
