@@ -123,7 +123,7 @@ impl ReplicaStore {
         let mut read = read.map_err(|miss| self.abandon(app, miss))?;
         if leader == Leader::Primary {
             let fence = self.collector.heard().fence.stamp;
-            self.term.mark(self.table.as_ref(), fence, &mut records, &mut read);
+            self.term.mark(self.table.as_ref(), (fence, now.wall), &mut records, &mut read);
             let stamps = records.iter().map(|it| it.record.freshness.version.stamp);
             self.effects.latest = stamps.fold(self.effects.latest, Stamp::max);
         }

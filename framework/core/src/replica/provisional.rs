@@ -5,10 +5,13 @@
 //! an earlier term before it reveals it: it writes the record again, above all that other primaries have written.
 //!
 //! A record that a quorum has accepted is **committed** (`coordinator/owner.rs`). Every later primary has copied it, so it
-//! keeps its version. Both states are kept in [`Freshness::touched`], which every release stores and merges.
+//! keeps its version until it expires. It is then renewed too: an unacknowledged write may have extended its life.
+//!
+//! Both states are kept in [`Freshness::touched`], which every release stores and merges.
 //!
 //! [`Freshness::touched`]: crate::record::Freshness::touched
 
+use crate::actor::Wall;
 use crate::entry::Entry;
 use crate::hlc::Stamp;
 use crate::id::Epoch;
@@ -41,17 +44,20 @@ impl Term {
     pub fn mark(
         &self,
         table: &dyn Table,
-        fence: Stamp,
+        (fence, wall): (Stamp, Wall),
         written: &mut Vec<Entry>,
         read: &mut Vec<Entry>,
     ) {
-        let is_renewed = |it: Freshness| it.is_provisional() && it.version < self.first;
+        let is_in_doubt = |it: Freshness| {
+            it.is_provisional() || it.touched == Freshness::COMMITTED && it.is_expired(wall)
+        };
+        let is_renewed = |it: Freshness| is_in_doubt(it) && it.version < self.first;
         written.extend(read.extract_if(.., |it| is_renewed(it.record.freshness)));
         for Entry { key, record } in written {
             let Freshness { version, touched, .. } = &mut record.freshness;
             // A touch is renewed too, since it would make the version pass for committed.
             let held = table.get(key).map(|it| it.freshness);
-            if held.is_some_and(|it| it.is_provisional() && it.version == *version) {
+            if held.is_some_and(|it| is_in_doubt(it) && it.version == *version) {
                 // The lowest version that will do, so that a plain write of this term still wins.
                 let stamp = self.first.stamp.max(fence).max(version.stamp.next());
                 let epoch = self.first.epoch.max(version.epoch);

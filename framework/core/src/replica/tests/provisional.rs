@@ -99,6 +99,22 @@ fn any_other_record_that_a_primary_reads_keeps_its_version() {
 }
 
 #[test]
+fn a_committed_record_of_an_earlier_term_is_renewed_once_it_has_expired() {
+    for (touch, at, is_renewed) in [
+        (Freshness::COMMITTED, 10, true),
+        (Freshness::COMMITTED, 55, false),
+        (Stamp::ZERO, 10, false),
+    ] {
+        let mut world = leading();
+        world.apply(vec![touched("k", at, touch)]);
+        world.pass(Duration::from_secs(9));
+        let led = world.lead(&get("k"), 60).unwrap();
+        let renewed = Vec::from_iter(led.records.iter().map(|it| it.record.freshness));
+        assert_eq!(renewed, Vec::from_iter(is_renewed.then(|| renewed_as(version(50)))));
+    }
+}
+
+#[test]
 fn a_new_layout_begins_a_term() {
     let mut term = Term::default();
     let later = Version { epoch: version(0).epoch.next(), ..version(5) };
@@ -162,6 +178,6 @@ fn marked(term: &Term, held: &Entry, fence: Stamp, written: Option<&Entry>) -> F
     world.store.merge(std::slice::from_ref(held), Watermark::NONE).unwrap();
     let mut read = Vec::from_iter(written.is_none().then(|| held.clone()));
     let mut written = Vec::from_iter(written.cloned());
-    term.mark(world.store.table.as_ref(), fence, &mut written, &mut read);
+    term.mark(world.store.table.as_ref(), (fence, world.now.wall), &mut written, &mut read);
     written[0].record.freshness
 }
