@@ -53,6 +53,9 @@ It has the n of the namespace `default`. It is agreed, unless it is sloppy or ha
 Other replica counts or quorums take effect once the owners have copied what they lack, and so do
 causal and siblings. That needs all members. `peer-ring ring cancel` gives it up.
 
+A namespace that becomes agreed is linearizable once its owners have compared their records. The command
+waits three seconds for that, and then warns. `peer-ring wait --replicated` waits to the end.
+
 A namespace that is causal or has siblings stays so.
 
 Every member must speak wire version 5, and no older node can join afterwards. Only a change between
@@ -101,7 +104,11 @@ pub fn namespace(NamespaceArgs { command }: &NamespaceArgs) -> Result<Exit, Comm
             runtime.block_on(order.give("PUT", settings.patch()))?;
         }
         NamespaceCommand::Set { order, settings } => {
-            runtime.block_on(order.set(settings.patch()))?
+            let patch = settings.patch();
+            runtime.block_on(order.set(patch))?;
+            if patch.consistency == Some(Consistency::Agreed) && !order.no_wait {
+                runtime.block_on(order.await_comparison());
+            }
         }
         NamespaceCommand::Drop { order, yes: true } => {
             runtime.block_on(order.give("DELETE", Patch::default()))?;
@@ -144,6 +151,26 @@ impl OrderArgs {
             format!("ring {epoch}: the consistency of {name} is {consistency}")
         });
         Ok(())
+    }
+
+    /// Waits briefly until the owners of a namespace that has become agreed have compared their records, or else warns.
+    async fn await_comparison(&self) {
+        let (name, whom, began) = (&self.name, &self.whom.whom, Instant::now());
+        loop {
+            // The node may decide a ring a moment before it serves under it.
+            if self.ring().await.is_ok_and(|ring| ring.agreed.contains(name))
+                && whom.get("/v1/replicated").await.is_ok()
+            {
+                return;
+            }
+            if began.elapsed() > PATIENCE {
+                return complain(format_args!(
+                    "warning: if {name} was not agreed before, it is linearizable only once `peer-ring wait --replicated` \
+                     returns: an owner may hold a failed write that the others lack"
+                ));
+            }
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
     }
 
     /// Gives an order, waits for its effect, and shows the namespace.

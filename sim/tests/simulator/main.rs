@@ -32,5 +32,6 @@ mod regressions;
 mod reshaping;
 mod scenes;
 mod story;
+mod switching;
 mod town;
 mod wire;

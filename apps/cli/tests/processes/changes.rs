@@ -88,6 +88,28 @@ fn the_consistency_changes_while_clients_count() {
 }
 
 #[test]
+fn a_switch_to_agreed_warns_unless_all_owners_have_compared_their_records() {
+    let mut cluster =
+        three("namespaces: {default: {consistency: quorum}, clock: {consistency: quorum-clock}}\n");
+    let set = |cluster: &Growing, words: &str| {
+        let (code, said) = namespace(cluster, &format!("set {words}"));
+        assert_eq!(code, Some(0), "{said}");
+        said.contains("wait --replicated")
+    };
+    cluster.kill(2);
+    assert!(set(&cluster, "default --consistency agreed"));
+    assert!(set(&cluster, "default --consistency agreed"), "it still holds");
+    count_to(&mut cluster.client(0), 1);
+    assert!(!set(&cluster, "default --consistency agreed --no-wait"));
+    assert!(!set(&cluster, "default --consistency quorum"));
+    assert!(set(&cluster, "clock --consistency agreed"));
+
+    cluster.launch(2);
+    cluster.wait_replicated();
+    until("they have compared", PATIENCE, || !set(&cluster, "default --consistency agreed"));
+}
+
+#[test]
 fn a_node_on_an_older_wire_holds_changes_back_and_is_named() {
     let mut cluster = Growing::new("ring: {bootstrap_expect: 3, partitions: 16}\n");
     (0..2).for_each(|at| cluster.launch(at));

@@ -238,7 +238,10 @@ impl Shard {
                 Some(before) if before.partitioning() != ring.partitioning() => {
                     self.doubt_all(ring)
                 }
-                Some(before) => self.doubt_who_may_have_missed(&before, ring),
+                Some(before) => {
+                    self.doubt_who_may_have_missed(&before, ring);
+                    self.doubt_plain_writes(&before, ring);
+                }
                 None if self.persistence.is_restored() => self.doubt_all(ring),
                 None => {}
             }

@@ -1,4 +1,4 @@
-//! Finds owners that may lack acknowledged writes, when the node that tracked those writes is gone.
+//! Finds owners that may lack writes which no node tracks.
 
 use std::iter;
 
@@ -39,6 +39,22 @@ impl Shard {
         }
         if !gone.is_empty() {
             self.former_owners.retain(|(seat, _)| !gone.contains(seat));
+        }
+    }
+
+    /// A plain write that has failed may be on one replica alone. In an agreed namespace, readers would see it and the
+    /// proposer would not. So when a namespace becomes agreed, all replicas compare, also where there is no exchange.
+    pub(super) fn doubt_plain_writes(&mut self, before: &Ring, now: &Ring) {
+        let defines = |ring: &Ring, name| ring.definitions().map(|all| all.contains_key(name));
+        let is_created =
+            |name| [before, now].map(|it| defines(it, name)) == [Some(false), Some(true)];
+        if now.agreed().difference(before.agreed()).all(is_created) {
+            return;
+        }
+        for partition in self.replicas.hosted() {
+            if now.has_replica(partition, self.seat) {
+                self.compare_both_ways(now, partition);
+            }
         }
     }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::*;
 use crate::actor::{Actor, Now, Outbox, Wall};
-use crate::ring::Member;
+use crate::ring::{Definition, Definitions, Member, Ring};
 use crate::view::View;
 
 #[test]
@@ -44,4 +44,35 @@ fn an_owner_compares_with_the_new_owner_that_replaces_a_member_that_is_gone() {
         shard.progress().under_replicated
     });
     assert_eq!(under_replicated, [0, 0, 1]);
+}
+
+#[test]
+fn owners_compare_their_records_when_a_namespace_becomes_agreed_unless_it_is_new() {
+    let (wall, settings) = (Wall::default(), "".into());
+    let plain =
+        Definition { app: AppId(1), n: 3, r: None, w: None, settings, logged_since: Epoch::NONE };
+    let configured: Definitions = [("old".to_owned(), plain.clone())].into();
+    let define = |ring: &Ring, name, is_agreed| {
+        ring.define(wall, &configured, (name, Some(plain.clone())), (is_agreed, false))
+    };
+    let compares = |before: &Ring, now: Ring| {
+        let mut shard = Shard::new(ShardSettings { node: NodeId::default(), ..shard_settings() });
+        for ring in [before.clone(), now] {
+            let view = View { ring: Some(Arc::new(ring)), ..View::default() };
+            shard.handle(Now::default(), ShardIn::View(view), &mut Outbox::new());
+        }
+        shard.progress().under_replicated > 0
+    };
+    let undefined = sample::ring(&NODES);
+    let defined = Ring::clone(&undefined).founded_as(&configured);
+    for ring in [&*undefined, &defined] {
+        assert!(compares(ring, define(ring, "old", true)));
+        assert!(compares(ring, ring.agree_on(wall, ["app".to_owned()].into())));
+        assert!(!compares(ring, define(ring, "old", false)));
+    }
+    assert!(!compares(&defined, define(&defined, "new", true)));
+    assert!(compares(&defined, define(&define(&defined, "new", true), "old", true)));
+    let agreed = define(&defined, "old", true);
+    assert!(!compares(&agreed, agreed.hold(wall, true)));
+    assert!(!compares(&agreed, define(&agreed, "old", false)));
 }

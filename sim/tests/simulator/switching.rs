@@ -1,0 +1,100 @@
+//! Plain writes that have failed before their namespace becomes agreed.
+
+use std::time::Duration;
+
+use peer_ring_core::app::{Apps, decode};
+use peer_ring_core::id::CallerId;
+use peer_ring_core::reconfiguration::policy::Order;
+use peer_ring_kv_core::change::{Change, Edit};
+use peer_ring_kv_core::{Action, Command, Consistency, Kv, Namespace, Namespaces, Reply};
+use peer_ring_sim::faults::{Fault, Partition};
+use peer_ring_sim::subject::ask;
+use peer_ring_sim::world::cluster::Cluster;
+use peer_ring_sim::world::trace::Trace;
+use peer_ring_sim::world::{Happening, NodeIndex, World};
+
+const KEYS: u8 = 32;
+
+fn run_for(world: &mut World, span: Duration) {
+    let end = world.now().at + span;
+    while world.next(end).is_some() {}
+}
+
+/// Runs until all data is replicated.
+fn settle(world: &mut World) {
+    while world.is_unfinished().is_some() {
+        world.next(world.now().at + Duration::from_millis(10));
+    }
+}
+
+/// Sends `action` for each key to the node `at`. Returns the replies, by key.
+fn wave(
+    world: &mut World,
+    kv: &Kv,
+    at: u8,
+    action: impl Fn(String) -> Action,
+) -> Vec<Option<Reply>> {
+    for key in 0..KEYS {
+        let action = action(key.to_string());
+        let command = Command { namespace: Default::default(), quorum: Default::default(), action };
+        let ask = ask::of(kv, &command, Duration::from_millis(900));
+        world.ask(NodeIndex(at), CallerId(key.into()), ask).unwrap();
+    }
+    let (mut replies, end) = (vec![None; KEYS.into()], world.now().at + Duration::from_secs(1));
+    while let Some(happening) = world.next(end) {
+        if let Happening::Reply { caller, result: Ok(reply), .. } = happening {
+            replies[usize::try_from(caller.0).unwrap()] = decode(&reply).ok();
+        }
+    }
+    replies
+}
+
+fn put(value: &'static str) -> impl Fn(String) -> Action {
+    move |key| Action::Put { key: key.into(), value: value.into(), expires: None }
+}
+
+fn change(edit: Edit) -> impl Fn(String) -> Action {
+    move |key| Action::Change { key: key.into(), change: Change::new(edit.clone()).into() }
+}
+
+fn numbers(world: &mut World, kv: &Kv) -> Vec<i64> {
+    let number = |reply| match reply {
+        Some(Reply::Value(Some(found))) => str::from_utf8(&found.value).unwrap().parse().unwrap(),
+        other => panic!("{other:?}"),
+    };
+    wave(world, kv, 0, |key| Action::Get { key: key.into() }).into_iter().map(number).collect()
+}
+
+#[test]
+fn once_all_is_replicated_a_change_builds_on_the_failed_write_that_a_read_has_shown() {
+    for (seed, every) in (0..8).zip([Duration::ZERO, Duration::from_secs(60)].into_iter().cycle()) {
+        let chosen = [(Namespace::default(), Consistency::Quorum)];
+        let kv = Kv::new(Namespaces::default().with_consistencies(chosen));
+        let (mut apps, mut cluster) = (Apps::new(), Cluster::new(3, 3));
+        apps.add(kv.clone()).unwrap();
+        cluster.transfers.exchange_every = every;
+        let world = &mut World::new(seed, cluster, apps, Trace::default());
+        world.nodes().for_each(|node| world.start(node));
+        settle(world);
+        assert!(wave(world, &kv, 0, put("1")).iter().all(Option::is_some));
+
+        let (one, other) = ((0..1).map(NodeIndex).collect(), (1..3).map(NodeIndex).collect());
+        let partition = Fault::Partition(Partition { one, other });
+        partition.begin(1, world);
+        assert!(wave(world, &kv, 0, put("100")).iter().all(Option::is_none));
+        let order = Order::SetAgreed { namespace: "default".into(), is_agreed: true };
+        world.order_for_client(NodeIndex(1), order);
+        run_for(world, Duration::from_millis(100));
+        // The proposers copy each other, and not the owner that is cut off.
+        assert!(wave(world, &kv, 1, change(Edit::Read)).iter().all(Option::is_some));
+        partition.end(1, world);
+        settle(world);
+
+        let read = numbers(world, &kv);
+        let increment = change(Edit::Increment { by: 1, expires: None });
+        assert!(wave(world, &kv, 0, increment).iter().all(Option::is_some));
+        assert!(read.contains(&100), "seed {seed}");
+        let counted: Vec<_> = read.iter().map(|it| it + 1).collect();
+        assert_eq!(numbers(world, &kv), counted, "seed {seed}");
+    }
+}
