@@ -532,6 +532,7 @@ impl Actor for ReplicaStore {
             In::Polled(fence) => self.end_poll(now, fence, out),
             In::RolledBack(fork) => self.follow_rollback(now, &fork, out),
             In::Undefined(names) => self.set_undefined_aside(&names, out),
+            In::Uncompared(names) => self.set_uncompared_aside(&names, out),
             In::OldWire(is_spoken) => self.collector.note_old_member(is_spoken),
             In::Drop => self.drop_all(out),
         }

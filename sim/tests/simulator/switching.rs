@@ -65,36 +65,70 @@ fn numbers(world: &mut World, kv: &Kv) -> Vec<i64> {
     wave(world, kv, 0, |key| Action::Get { key: key.into() }).into_iter().map(number).collect()
 }
 
+/// A cluster whose first node is cut off, and alone has a failed write of 100 over each key's 1.
+fn with_failed_writes(seed: u64, cluster: Cluster) -> (World, Kv, Fault) {
+    let chosen = [(Namespace::default(), Consistency::Quorum)];
+    let kv = Kv::new(Namespaces::default().with_consistencies(chosen));
+    let mut apps = Apps::new();
+    apps.add(kv.clone()).unwrap();
+    let mut world = World::new(seed, cluster, apps, Trace::default());
+    world.nodes().for_each(|node| world.start(node));
+    settle(&mut world);
+    assert!(wave(&mut world, &kv, 0, put("1")).iter().all(Option::is_some));
+    let (one, other) = ((0..1).map(NodeIndex).collect(), world.nodes().skip(1).collect());
+    let partition = Fault::Partition(Partition { one, other });
+    partition.begin(1, &mut world);
+    assert!(wave(&mut world, &kv, 0, put("100")).iter().all(Option::is_none));
+    (world, kv, partition)
+}
+
+fn switch(world: &mut World, kv: &Kv) {
+    let order = Order::SetAgreed { namespace: "default".into(), is_agreed: true };
+    world.order_for_client(NodeIndex(1), order);
+    run_for(world, Duration::from_millis(100));
+    // The proposers copy each other, and not the owner that is cut off.
+    assert!(wave(world, kv, 1, change(Edit::Read)).iter().all(Option::is_some));
+}
+
+/// Reads all keys, and checks that an increment builds on that. Returns what it has read.
+fn count_on(world: &mut World, kv: &Kv, seed: u64) -> Vec<i64> {
+    let read = numbers(world, kv);
+    let increment = change(Edit::Increment { by: 1, expires: None });
+    assert!(wave(world, kv, 0, increment).iter().all(Option::is_some));
+    let counted: Vec<_> = read.iter().map(|it| it + 1).collect();
+    assert_eq!(numbers(world, kv), counted, "seed {seed}");
+    read
+}
+
 #[test]
 fn once_all_is_replicated_a_change_builds_on_the_failed_write_that_a_read_has_shown() {
     for (seed, every) in (0..8).zip([Duration::ZERO, Duration::from_secs(60)].into_iter().cycle()) {
-        let chosen = [(Namespace::default(), Consistency::Quorum)];
-        let kv = Kv::new(Namespaces::default().with_consistencies(chosen));
-        let (mut apps, mut cluster) = (Apps::new(), Cluster::new(3, 3));
-        apps.add(kv.clone()).unwrap();
+        let mut cluster = Cluster::new(3, 3);
         cluster.transfers.exchange_every = every;
-        let world = &mut World::new(seed, cluster, apps, Trace::default());
-        world.nodes().for_each(|node| world.start(node));
-        settle(world);
-        assert!(wave(world, &kv, 0, put("1")).iter().all(Option::is_some));
+        let (mut world, kv, partition) = with_failed_writes(seed, cluster);
+        switch(&mut world, &kv);
+        partition.end(1, &mut world);
+        settle(&mut world);
+        assert!(count_on(&mut world, &kv, seed).contains(&100), "seed {seed}");
+    }
+}
 
-        let (one, other) = ((0..1).map(NodeIndex).collect(), (1..3).map(NodeIndex).collect());
-        let partition = Fault::Partition(Partition { one, other });
-        partition.begin(1, world);
-        assert!(wave(world, &kv, 0, put("100")).iter().all(Option::is_none));
-        let order = Order::SetAgreed { namespace: "default".into(), is_agreed: true };
-        world.order_for_client(NodeIndex(1), order);
-        run_for(world, Duration::from_millis(100));
-        // The proposers copy each other, and not the owner that is cut off.
-        assert!(wave(world, &kv, 1, change(Edit::Read)).iter().all(Option::is_some));
-        partition.end(1, world);
-        settle(world);
-
-        let read = numbers(world, &kv);
-        let increment = change(Edit::Increment { by: 1, expires: None });
-        assert!(wave(world, &kv, 0, increment).iter().all(Option::is_some));
-        assert!(read.contains(&100), "seed {seed}");
-        let counted: Vec<_> = read.iter().map(|it| it + 1).collect();
-        assert_eq!(numbers(world, &kv), counted, "seed {seed}");
+#[test]
+fn an_evicted_owner_brings_no_failed_write_into_an_agreed_namespace() {
+    for (seed, is_evicted_first) in (0..8).zip([true, false].into_iter().cycle()) {
+        let mut cluster = Cluster::new(4, 3);
+        cluster.policy.evict_after = Some(Duration::from_secs(20));
+        let (mut world, kv, partition) = with_failed_writes(seed, cluster);
+        for is_eviction in [is_evicted_first, !is_evicted_first] {
+            match is_eviction {
+                true => run_for(&mut world, Duration::from_secs(40)),
+                false => switch(&mut world, &kv),
+            }
+        }
+        assert_eq!(world.ring().unwrap().members().len(), 3);
+        partition.end(1, &mut world);
+        run_for(&mut world, Duration::from_secs(20));
+        assert_eq!(world.ring().unwrap().members().len(), 4);
+        assert_eq!(count_on(&mut world, &kv, seed), [1; KEYS as usize], "seed {seed}");
     }
 }

@@ -113,6 +113,8 @@ pub enum In {
     RolledBack(Arc<Fork>),
     /// These namespaces are of a history that the cluster has gone on without.
     Undefined(Arc<[String]>),
+    /// These namespaces have become agreed, and the node was evicted before it had compared its records.
+    Uncompared(Arc<[String]>),
     /// Whether a member speaks no wire version with watermarks.
     OldWire(bool),
     /// Drop the records: this replica is not an owner, and all owners hold them.

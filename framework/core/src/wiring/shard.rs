@@ -89,6 +89,8 @@ pub struct Shard {
     last_progress: LastProgress,
     /// The partitions whose local replica has missed a write that this shard coordinated.
     own_misses: BTreeSet<PartitionId>,
+    /// The namespaces that have become agreed, until no partition is under-replicated.
+    uncompared: BTreeSet<String>,
     /// The members that have ceased to own its partitions. They may still be handing them over.
     former_owners: BTreeSet<(Seat, PartitionId)>,
 }
@@ -151,6 +153,7 @@ impl Shard {
             has_moved: false,
             last_progress: LastProgress::default(),
             own_misses: BTreeSet::new(),
+            uncompared: BTreeSet::new(),
             former_owners: BTreeSet::new(),
         };
         for partition in shard.replicas.hosted() {

@@ -120,3 +120,24 @@ fn after_a_recovery_an_outsider_sets_nothing_aside_that_was_dropped() {
     let told = world.tell(In::Ring(ring.recover(Wall(1), &[], Seat(0)).into()));
     assert!(told.iter().any(|it| matches!(it, Out::Lost(Loss::Doubtful(1)))), "{told:?}");
 }
+
+#[test]
+fn an_uncompared_replica_sets_aside_a_told_namespace_and_else_only_provisional_records() {
+    let keeps = |mut world: World, name: &str| {
+        let mut entries = [entry("plain", 1, 10), entry("provisional", 2, 20)];
+        entries[1].record.freshness.touched = Freshness::PROVISIONAL;
+        entries.iter().for_each(|it| world.store.table.put(&it.key, it.record.view()));
+        let told = world.tell(In::Uncompared([name.to_owned()].into()));
+        let kept = entries.map(|it| world.store.table.get(&it.key).is_some());
+        let count = told.iter().map(|it| match it {
+            Out::Lost(Loss::Superseded(count)) => *count,
+            _ => 0,
+        });
+        assert_eq!(count.sum::<usize>(), kept.iter().filter(|it| !**it).count());
+        kept
+    };
+    assert_eq!(keeps(namespaced(3), NAMESPACE), [false, false]);
+    assert_eq!(keeps(namespaced(3), sample::APP), [true, true]);
+    assert_eq!(keeps(World::of(3, false), sample::APP), [true, false]);
+    assert_eq!(keeps(World::of(3, false), NAMESPACE), [true, true]);
+}

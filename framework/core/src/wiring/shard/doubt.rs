@@ -1,10 +1,12 @@
 //! Finds owners that may lack writes which no node tracks.
 
 use std::iter;
+use std::sync::Arc;
 
 use crate::handoff::outgoing;
 use crate::id::{PartitionId, Seat};
-use crate::ring::{Member, Ring};
+use crate::replica;
+use crate::ring::{Member, Ring, Tenure};
 use crate::wiring::shard::{Shard, Step};
 
 impl Shard {
@@ -44,15 +46,23 @@ impl Shard {
 
     /// A plain write that has failed may be on one replica alone. In an agreed namespace, readers would see it and the
     /// proposer would not. So when a namespace becomes agreed, all replicas compare, also where there is no exchange.
+    /// Nobody waits for a node that is evicted before it has, so that one brings no record of the namespace back.
     pub(super) fn doubt_plain_writes(&mut self, before: &Ring, now: &Ring) {
-        let defines = |ring: &Ring, name| ring.definitions().map(|all| all.contains_key(name));
-        let is_created =
-            |name| [before, now].map(|it| defines(it, name)) == [Some(false), Some(true)];
-        if now.agreed().difference(before.agreed()).all(is_created) {
-            return;
+        let is_created = |name: &str| {
+            !before.defines(name) && now.definitions().is_some_and(|all| all.contains_key(name))
+        };
+        let switched = now.agreed().difference(before.agreed()).filter(|name| !is_created(name));
+        let has_switched = switched.clone().next().is_some();
+        self.uncompared.extend(switched.cloned());
+        self.uncompared.retain(|name| now.agreed().contains(name));
+        let is_evicted = before.member(self.seat).is_some_and(|it| it.tenure == Tenure::Member)
+            && now.member(self.seat).is_none();
+        if is_evicted && !self.uncompared.is_empty() {
+            let names: Arc<[String]> = std::mem::take(&mut self.uncompared).into_iter().collect();
+            self.tell_all_replicas(|| replica::In::Uncompared(Arc::clone(&names)));
         }
         for partition in self.replicas.hosted() {
-            if now.has_replica(partition, self.seat) {
+            if has_switched && now.has_replica(partition, self.seat) {
                 self.compare_both_ways(now, partition);
             }
         }

@@ -77,11 +77,13 @@ impl Shard {
         let cached_bytes = self.persistence.has_cache().then(|| self.persistence.cached_bytes());
         progress.memory = self.memory.capacity(cached_bytes);
         progress.has_too_many_tombstones = self.memory.has_too_many_tombstones();
-        let hinted = self.owned().hinted as usize;
+        // Hints count always. A former owner's records count while they may include a failed plain write.
+        let strays = if self.uncompared.is_empty() { 0 } else { progress.strays };
+        let elsewhere = self.owned().hinted.max(strays) as usize;
         // These count, so that a check after `wait --replicated` finds all suspects in the ring.
         let unlisted = self.replicas().filter(|(_, it)| it.has_unlisted_suspects()).count();
         let under_replicated =
-            self.outgoing.under_replicated() + self.overdue_pulls().len() + hinted + unlisted;
+            self.outgoing.under_replicated() + self.overdue_pulls().len() + elsewhere + unlisted;
         progress.under_replicated = u32::try_from(under_replicated).unwrap_or(u32::MAX);
         progress
     }
@@ -146,6 +148,9 @@ impl Shard {
             self.has_moved = false;
             self.last_progress.bytes_at = None;
             let mut progress = self.progress();
+            if progress.under_replicated == 0 {
+                self.uncompared.clear();
+            }
             progress.has_too_many_tombstones |= cfg!(feature = "simulation")
                 && self.ring.as_ref().is_some_and(|ring| ring.has_generations())
                 && self.coordinator.sees_a_peer_down()

@@ -418,6 +418,7 @@ fn is_about_moves(input: &replica::In) -> bool {
         | replica::In::Joined(_)
         | replica::In::RolledBack(_)
         | replica::In::Undefined(_)
+        | replica::In::Uncompared(_)
         | replica::In::Drop => true,
         replica::In::Request { .. }
         | replica::In::ExecuteAndReplicate { .. }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::*;
 use crate::actor::{Actor, Now, Outbox, Wall};
+use crate::record::Freshness;
 use crate::ring::{Definition, Definitions, Member, Ring};
 use crate::view::View;
 
@@ -75,4 +76,66 @@ fn owners_compare_their_records_when_a_namespace_becomes_agreed_unless_it_is_new
     let agreed = define(&defined, "old", true);
     assert!(!compares(&agreed, agreed.hold(wall, true)));
     assert!(!compares(&agreed, define(&agreed, "old", false)));
+}
+
+/// A cluster in which `a` alone has a primary's write.
+fn with_a_failed_write() -> Cluster {
+    let mut cluster = Cluster::new(&NODES);
+    let mut failed = exchange::record("k", 1, Some(1));
+    failed.record.freshness.touched = Freshness::PROVISIONAL;
+    exchange::give(&mut cluster, &["a"], &[failed]);
+    cluster
+}
+
+fn agree(cluster: &mut Cluster, names: &[&str]) {
+    let names = names.iter().map(|it| (*it).to_owned()).collect();
+    cluster.decide(cluster.ring.agree_on(Wall::default(), names));
+}
+
+#[test]
+fn an_evicted_node_keeps_its_records_unless_they_are_agreed_and_uncompared() {
+    let keeps = |steps: &dyn Fn(&mut Cluster)| {
+        let mut cluster = with_a_failed_write();
+        steps(&mut cluster);
+        cluster.stop("a");
+        cluster.decide(cluster.ring.without(Wall::default(), &[seat("a")], &[]).unwrap());
+        // The cluster would take any loss for a mistake.
+        let view = View { ring: Some(Arc::clone(&cluster.ring)), ..View::default() };
+        cluster.call(seat("a"), 0, |shard, now, _| {
+            shard.handle(now, ShardIn::View(view), &mut Outbox::new());
+        });
+        cluster.shard("a").stats().records == 1
+    };
+    assert!(keeps(&|_| {}));
+    assert!(!keeps(&|it| agree(it, &[sample::APP])), "it knew of the switch");
+    assert!(!keeps(&|it| {
+        it.stop("a");
+        agree(it, &[sample::APP]);
+    }));
+    assert!(keeps(&|it| {
+        agree(it, &[sample::APP]);
+        it.wait(1);
+    }));
+    assert!(keeps(&|it| {
+        agree(it, &[sample::APP]);
+        agree(it, &[]);
+    }));
+}
+
+#[test]
+fn a_node_that_leaves_amid_a_switch_is_awaited_until_it_has_handed_over() {
+    let mut cluster = with_a_failed_write();
+    cluster.stop("a");
+    let mut others = cluster.ring.members().to_vec();
+    others.retain(|it| it.seat() != seat("a"));
+    cluster.decide(cluster.ring.begin(Wall::default(), others).unwrap());
+    cluster.tell_ring("a");
+    cluster.wait(2);
+    cluster.decide(cluster.ring.settle(Wall::default()));
+    agree(&mut cluster, &[sample::APP]);
+    cluster.come_back("a");
+    assert_eq!(cluster.shard("a").progress().under_replicated, 1);
+    cluster.wait(5);
+    assert_eq!(cluster.shard("a").progress().under_replicated, 0);
+    assert_eq!(NODES.map(|it| cluster.shard(it).stats().records), [0, 1, 1]);
 }

@@ -17,7 +17,7 @@ fn exchanging() -> Cluster {
     Cluster::with_transfers(1, 1, &NODES, transfers)
 }
 
-fn record(key: &str, stamp: u64, value: Option<u64>) -> Entry {
+pub(super) fn record(key: &str, stamp: u64, value: Option<u64>) -> Entry {
     let version = Version { epoch: Epoch(1), stamp: Stamp(stamp), node: NodeId(9) };
     let freshness = Freshness { version, ..Freshness::NONE };
     Entry {
@@ -27,7 +27,7 @@ fn record(key: &str, stamp: u64, value: Option<u64>) -> Entry {
 }
 
 /// Gives records to some nodes, and tells no coordinator.
-fn give(cluster: &mut Cluster, nodes: &[&str], records: &[Entry]) {
+pub(super) fn give(cluster: &mut Cluster, nodes: &[&str], records: &[Entry]) {
     for node in nodes {
         let partition = PartitionId(0);
         let request = Request::Apply {
