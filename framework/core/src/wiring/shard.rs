@@ -237,14 +237,12 @@ impl Shard {
             self.repartitioning.begin_sorting(now);
             self.sort(now);
             self.ticks.set_ring(now, ring, self.replicas.hosted().into_iter());
+            before.iter().for_each(|before| self.doubt_plain_writes(before, ring));
             match before {
                 Some(before) if before.partitioning() != ring.partitioning() => {
                     self.doubt_all(ring)
                 }
-                Some(before) => {
-                    self.doubt_who_may_have_missed(&before, ring);
-                    self.doubt_plain_writes(&before, ring);
-                }
+                Some(before) => self.doubt_who_may_have_missed(&before, ring),
                 None if self.persistence.is_restored() => self.doubt_all(ring),
                 None => {}
             }

@@ -46,7 +46,7 @@ impl Shard {
 
     /// A plain write that has failed may be on one replica alone. In an agreed namespace, readers would see it and the
     /// proposer would not. So when a namespace becomes agreed, all replicas compare, also where there is no exchange.
-    /// Nobody waits for a node that is evicted before it has, so that one brings no record of the namespace back.
+    /// Nobody waits for a member that is evicted before it has, so that one sets the namespace aside.
     pub(super) fn doubt_plain_writes(&mut self, before: &Ring, now: &Ring) {
         let is_created = |name: &str| {
             !before.defines(name) && now.definitions().is_some_and(|all| all.contains_key(name))

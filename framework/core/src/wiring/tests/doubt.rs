@@ -92,19 +92,23 @@ fn agree(cluster: &mut Cluster, names: &[&str]) {
     cluster.decide(cluster.ring.agree_on(Wall::default(), names));
 }
 
+/// Evicts `a`, and tells it. The cluster would take any loss for a mistake.
+fn evict(cluster: &mut Cluster) -> &Shard {
+    cluster.stop("a");
+    cluster.decide(cluster.ring.without(Wall::default(), &[seat("a")], &[]).unwrap());
+    let view = View { ring: Some(Arc::clone(&cluster.ring)), ..View::default() };
+    cluster.call(seat("a"), 0, |shard, now, _| {
+        shard.handle(now, ShardIn::View(view), &mut Outbox::new());
+    });
+    cluster.shard("a")
+}
+
 #[test]
 fn an_evicted_node_keeps_its_records_unless_they_are_agreed_and_uncompared() {
     let keeps = |steps: &dyn Fn(&mut Cluster)| {
         let mut cluster = with_a_failed_write();
         steps(&mut cluster);
-        cluster.stop("a");
-        cluster.decide(cluster.ring.without(Wall::default(), &[seat("a")], &[]).unwrap());
-        // The cluster would take any loss for a mistake.
-        let view = View { ring: Some(Arc::clone(&cluster.ring)), ..View::default() };
-        cluster.call(seat("a"), 0, |shard, now, _| {
-            shard.handle(now, ShardIn::View(view), &mut Outbox::new());
-        });
-        cluster.shard("a").stats().records == 1
+        evict(&mut cluster).stats().records == 1
     };
     assert!(keeps(&|_| {}));
     assert!(!keeps(&|it| agree(it, &[sample::APP])), "it knew of the switch");
@@ -138,4 +142,52 @@ fn a_node_that_leaves_amid_a_switch_is_awaited_until_it_has_handed_over() {
     cluster.wait(5);
     assert_eq!(cluster.shard("a").progress().under_replicated, 0);
     assert_eq!(NODES.map(|it| cluster.shard(it).stats().records), [0, 1, 1]);
+}
+
+#[test]
+fn a_second_switch_neither_forgets_an_uncompared_namespace_nor_doubts_a_compared_one() {
+    let records = [0, 1].map(|seconds| {
+        let mut cluster = with_a_failed_write();
+        agree(&mut cluster, &[sample::APP]);
+        cluster.wait(seconds);
+        agree(&mut cluster, &[sample::APP, "other"]);
+        evict(&mut cluster).stats().records
+    });
+    assert_eq!(records, [0, 1]);
+}
+
+#[test]
+fn the_records_that_an_evicted_node_keeps_are_not_under_replicated() {
+    for names in [&[][..], &["other"]] {
+        let mut cluster = with_a_failed_write();
+        cluster.stop("a");
+        agree(&mut cluster, names);
+        let progress = evict(&mut cluster).progress();
+        assert_eq!((progress.strays, progress.under_replicated), (1, 0), "{names:?}");
+    }
+}
+
+#[test]
+fn a_node_without_a_replica_compares_nothing_at_a_switch() {
+    let names = ["a", "b", "c", "d"];
+    let mut cluster = Cluster::new(&names);
+    agree(&mut cluster, &[sample::APP]);
+    for name in names {
+        let is_owner = cluster.ring.has_replica(PartitionId(0), seat(name));
+        assert_eq!(cluster.shard(name).progress().under_replicated, u32::from(is_owner), "{name}");
+    }
+}
+
+#[test]
+fn at_a_switch_each_owner_asks_the_others_to_compare_back() {
+    let mut cluster = with_a_failed_write();
+    agree(&mut cluster, &[sample::APP]);
+    let asks_back = |body: &Body| {
+        matches!(body, Body::Request { request: Request::Compare { asks_back: true, .. }, .. })
+    };
+    for node in NODES {
+        assert!(cluster.wire.iter().any(|it| it.from == seat(node) && asks_back(&it.message.body)));
+    }
+    cluster.wait(1);
+    assert_eq!(NODES.map(|it| cluster.shard(it).stats().records), [1, 1, 1]);
 }
