@@ -84,8 +84,7 @@ impl Shard {
     /// Handles an acknowledged write that the local replica missed.
     pub(super) fn doubt_own(&mut self, partition: PartitionId) {
         self.own_misses.insert(partition);
-        let ring = self.ring.clone().filter(|ring| ring.has_replica(partition, self.seat));
-        if let Some(ring) = crate::planted!("own-miss-is-forgotten", ring, None) {
+        if let Some(ring) = crate::planted!("own-miss-is-forgotten", self.ring.clone(), None) {
             self.compare_both_ways(&ring, partition);
         }
     }
@@ -106,12 +105,18 @@ impl Shard {
         self.doubt(partition, owners.iter().chain(new), true);
     }
 
-    /// Handles the request of an owner that may lack records to be compared with this replica.
+    /// Handles the request of an owner that may lack records to be compared with this replica. A former owner gets no
+    /// repair to [pass on](Self::pass_repair_on), so all owners are compared in its place.
     pub(super) fn look_back(&mut self, partition: PartitionId, owner: Seat) {
-        let ring = self.ring.as_ref();
-        let is_owner = ring.is_some_and(|ring| ring.has_replica(partition, self.seat));
-        if crate::planted!("restarted-and-not-filled", is_owner, false) {
-            self.doubt(partition, iter::once(&owner), false);
+        let ring = self.ring.clone().filter(|ring| ring.has_replica(partition, self.seat));
+        match crate::planted!("restarted-and-not-filled", ring, None) {
+            Some(ring) if ring.has_replica(partition, owner) => {
+                self.doubt(partition, iter::once(&owner), false);
+            }
+            Some(ring) => {
+                self.doubt(partition, ring.owners(partition, ring.replicas()).iter(), false)
+            }
+            None => {}
         }
     }
 

@@ -277,6 +277,10 @@ impl Shard {
                 replica::Out::Orphaned(is_orphaned) => {
                     let input = outgoing::In::Orphaned { partition, is_orphaned };
                     self.steps.push_back(Step::OutgoingHandoff(input));
+                    // The handover replaces any comparison that an own miss has asked for.
+                    if is_orphaned && self.own_misses.contains(&partition) {
+                        self.doubt_own(partition);
+                    }
                 }
             }
         }

@@ -72,6 +72,32 @@ fn a_partition_goes_to_its_new_owner_and_the_old_one_lets_go_of_it() {
 }
 
 #[test]
+fn a_target_gets_a_write_that_the_leaving_coordinator_has_missed_too() {
+    let mut cluster = Cluster::new(&NODES);
+    cluster.put(0..100);
+    let (leaver, id) = (cluster.owner(2), cluster.start_unnamed("d", 1));
+    // It stays a member, or the others would compare for that reason.
+    let mut members = cluster.ring.members().to_vec();
+    members.iter_mut().filter(|it| it.seat() == seat(&leaver)).for_each(|it| it.weight = 0);
+    members.push(Member { id, ..Member::new(sample::name("d")) });
+    cluster.decide(cluster.ring.begin(Wall(1), members).unwrap());
+    cluster.rest(20);
+    cluster.stop("d");
+    cluster.tell(seat(&leaver), 0, ShardIn::MemoryLimit(1));
+    cluster.run(&leaver, Plan::write(3, 2), &set("k", 1)).unwrap();
+    cluster.rest(20);
+    assert_eq!([&leaver, "d"].map(|it| cluster.records(it)), [100, 100]);
+    cluster.come_back("d");
+    cluster.settle_ring();
+    let others = NODES.into_iter().filter(|it| *it != leaver);
+    others.clone().for_each(|it| cluster.stop(it));
+    cluster.rest(20);
+    others.for_each(|it| cluster.come_back(it));
+    cluster.rest(2_000);
+    assert_eq!([&leaver, "d"].map(|it| cluster.records(it)), [0, 101]);
+}
+
+#[test]
 fn each_record_is_moved_once() {
     let (mut cluster, leaver) = moving();
     cluster.rest(20);
