@@ -46,7 +46,7 @@ impl Shard {
 
     /// A plain write that has failed may be on one replica alone. In an agreed namespace, readers would see it and the
     /// proposer would not. So when a namespace becomes agreed, all replicas compare, also where there is no exchange.
-    /// Nobody waits for a member that is evicted before it has, so that one sets the namespace aside.
+    /// Nobody waits for a member that is removed in its absence, so that one sets the namespace aside.
     pub(super) fn doubt_plain_writes(&mut self, before: &Ring, now: &Ring) {
         let is_created = |name: &str| {
             !before.defines(name) && now.definitions().is_some_and(|all| all.contains_key(name))
@@ -55,9 +55,11 @@ impl Shard {
         let has_switched = switched.clone().next().is_some();
         self.uncompared.extend(switched.cloned());
         self.uncompared.retain(|name| now.agreed().contains(name));
-        let is_evicted = before.member(self.seat).is_some_and(|it| it.tenure == Tenure::Member)
-            && now.member(self.seat).is_none();
-        if is_evicted && !self.uncompared.is_empty() {
+        // A leaver that is in touch learns of the end of its move and of a switch in two steps.
+        let was_away = |it: &Member| it.tenure == Tenure::Member || has_switched;
+        let is_gone =
+            before.member(self.seat).is_some_and(was_away) && now.member(self.seat).is_none();
+        if is_gone && !self.uncompared.is_empty() {
             let names: Arc<[String]> = std::mem::take(&mut self.uncompared).into_iter().collect();
             self.tell_all_replicas(|| replica::In::Uncompared(Arc::clone(&names)));
         }

@@ -92,10 +92,15 @@ fn agree(cluster: &mut Cluster, names: &[&str]) {
     cluster.decide(cluster.ring.agree_on(Wall::default(), names));
 }
 
-/// Evicts `a`, and tells it. The cluster would take any loss for a mistake.
+/// Evicts `a`, and tells it.
 fn evict(cluster: &mut Cluster) -> &Shard {
     cluster.stop("a");
     cluster.decide(cluster.ring.without(Wall::default(), &[seat("a")], &[]).unwrap());
+    told(cluster)
+}
+
+/// Tells `a` the ring, and ignores its outputs: the cluster would take any loss for a mistake.
+fn told(cluster: &mut Cluster) -> &Shard {
     let view = View { ring: Some(Arc::clone(&cluster.ring)), ..View::default() };
     cluster.call(seat("a"), 0, |shard, now, _| {
         shard.handle(now, ShardIn::View(view), &mut Outbox::new());
@@ -126,8 +131,8 @@ fn an_evicted_node_keeps_its_records_unless_they_are_agreed_and_uncompared() {
     }));
 }
 
-#[test]
-fn a_node_that_leaves_amid_a_switch_is_awaited_until_it_has_handed_over() {
+/// The same cluster once `a` has begun to leave, and is cut off.
+fn leaving() -> Cluster {
     let mut cluster = with_a_failed_write();
     cluster.stop("a");
     let mut others = cluster.ring.members().to_vec();
@@ -135,13 +140,37 @@ fn a_node_that_leaves_amid_a_switch_is_awaited_until_it_has_handed_over() {
     cluster.decide(cluster.ring.begin(Wall::default(), others).unwrap());
     cluster.tell_ring("a");
     cluster.wait(2);
+    cluster
+}
+
+fn end_move(cluster: &mut Cluster) {
     cluster.decide(cluster.ring.settle(Wall::default()));
+}
+
+#[test]
+fn a_node_that_leaves_amid_a_switch_is_awaited_until_it_has_handed_over() {
+    let switch: fn(&mut Cluster) = |it| agree(it, &[sample::APP]);
+    for steps in [[end_move, switch], [switch, end_move]] {
+        let mut cluster = leaving();
+        for step in steps {
+            step(&mut cluster);
+            cluster.tell_ring("a");
+            cluster.wait(2);
+        }
+        assert_eq!(cluster.shard("a").progress().under_replicated, 1);
+        cluster.come_back("a");
+        cluster.wait(20);
+        assert_eq!(cluster.shard("a").progress().under_replicated, 0);
+        assert_eq!(NODES.map(|it| cluster.shard(it).stats().records), [0, 1, 1]);
+    }
+}
+
+#[test]
+fn a_leaver_that_has_missed_its_leave_and_a_switch_keeps_no_failed_write() {
+    let mut cluster = leaving();
+    end_move(&mut cluster);
     agree(&mut cluster, &[sample::APP]);
-    cluster.come_back("a");
-    assert_eq!(cluster.shard("a").progress().under_replicated, 1);
-    cluster.wait(5);
-    assert_eq!(cluster.shard("a").progress().under_replicated, 0);
-    assert_eq!(NODES.map(|it| cluster.shard(it).stats().records), [0, 1, 1]);
+    assert_eq!(told(&mut cluster).stats().records, 0);
 }
 
 #[test]
