@@ -79,6 +79,8 @@ pub struct Effects {
     pub has_misread: bool,
     /// Whether the replica's partition may be merged from parts that had collected more than others.
     pub(crate) may_be_merged: bool,
+    /// Whether the command is a change. A key that it finds missing is then missing at a majority.
+    pub(crate) is_change: bool,
     /// Whether the command must wait until the merged partition has collected as much.
     pub(crate) is_early: bool,
     /// Whether the command runs as a hint, on a node without the partition's records.
@@ -353,7 +355,7 @@ impl Records<'_> {
             Grant::Read => return self.overstep(),
             _ if crate::planted!("touch-revives", is_obsolete, false) => return,
             _ if is_in_doubt && self.effects.may_be_merged => {
-                self.effects.is_early = true;
+                self.effects.is_early |= !self.effects.is_change;
                 return;
             }
             _ if crate::planted!("touch-undoes-a-write", is_replaced, false) => return,

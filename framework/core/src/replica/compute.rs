@@ -114,7 +114,8 @@ impl ReplicaStore {
             false => Grant::ExecuteAndReplicate(version),
         };
         let wants_seen = *is_mixed || !is_complete;
-        let run = Run { app: *app, command, grant, wants_seen, pending: &computed.writes };
+        let pending = &computed.writes;
+        let run = Run { app: *app, command, grant, wants_seen, is_change: true, pending };
         let reply = self.run(now, run, out).map_err(Skipped::NotDone)?;
         // A scan sees neither the writes of this batch nor what the replica lacks.
         if self.effects.has_scanned.get() && !(is_complete && computed.writes.is_empty()) {

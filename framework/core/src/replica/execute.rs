@@ -27,6 +27,7 @@ pub(super) struct Run<'a> {
     pub command: &'a Bytes,
     pub grant: Grant,
     pub wants_seen: bool,
+    pub is_change: bool,
     /// See [`Records::pending`].
     pub pending: &'a [Entry],
 }
@@ -55,7 +56,8 @@ impl ReplicaStore {
         let Execute { app, ref command, wants_seen, register, .. } = *execute;
         let undecided = register.and_then(|n| self.acceptor.registers.get(n)?.undecided.clone());
         let pending = undecided.as_ref().map_or(&[][..], |batch| &batch.writes);
-        let reply = self.run(now, Run { app, command, grant, wants_seen, pending }, out)?;
+        let run = Run { app, command, grant, wants_seen, is_change: false, pending };
+        let reply = self.run(now, run, out)?;
         let counts = match execute.stamp {
             Some(stamp) if !self.effects.has_looked.get() => self.place.counts_for(stamp.epoch),
             Some(_) | None => self.place.counts(),
@@ -110,7 +112,8 @@ impl ReplicaStore {
             Leader::Writer => Grant::WriteBehind(stamp),
         };
         let wants_seen = leader == Leader::Primary;
-        let reply = self.run(now, Run { app, command, grant, wants_seen, pending: &[] }, out)?;
+        let run = Run { app, command, grant, wants_seen, is_change: false, pending: &[] };
+        let reply = self.run(now, run, out)?;
         // The write is below the fence. The coordinator learns that when it sends it to all owners.
         if self.effects.superseded.is_some() {
             return Err(Refusal::NotReady.into());
@@ -135,12 +138,12 @@ impl ReplicaStore {
     pub(super) fn run(
         &mut self,
         now: Now,
-        Run { app, command, grant, wants_seen, pending }: Run<'_>,
+        Run { app, command, grant, wants_seen, is_change, pending }: Run<'_>,
         out: &mut Outbox<Out>,
     ) -> Result<Bytes, NotDone> {
         self.effects.clear();
         self.effects.is_hint = self.place.is_outsider();
-        self.effects.may_be_merged = self.is_shelved;
+        (self.effects.may_be_merged, self.effects.is_change) = (self.is_shelved, is_change);
         let marks = &if self.effects.is_hint { self.hints.marks } else { self.collector.heard() };
         let handler = self.apps.get_mut(app).ok_or(Refusal::UnknownApp)?;
         let (epoch, checks_positions) = (self.place.layout_epoch(), self.checks_positions);

@@ -98,7 +98,7 @@ impl ReplicaStore {
         // Any fence of an earlier layout may have been raised without this node.
         self.agree_to(Watermark { epoch: self.place.layout_epoch(), stamp: Stamp::ZERO });
         let (app, command, grant) = (execute.app, &execute.command, Grant::Write(stamp));
-        let run = Run { app, command, grant, wants_seen: false, pending: &[] };
+        let run = Run { app, command, grant, wants_seen: false, is_change: false, pending: &[] };
         let reply = self.run(now, run, out)?;
         if self.effects.has_looked.get() {
             return Err(Refusal::BadCommand.into());
