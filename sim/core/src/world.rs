@@ -54,7 +54,7 @@ mod watch;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
-use peer_ring_core::actor::{Actor, Now, Outbox};
+use peer_ring_core::actor::{Actor, Now, Outbox, Wall};
 use peer_ring_core::app::{Apps, Kind};
 use peer_ring_core::coordinator::Ask;
 use peer_ring_core::failure::Failure;
@@ -146,6 +146,8 @@ pub struct World {
     intensity: u32,
     /// How many of a partition's owners hold all its records.
     holders: u8,
+    /// The last [agreed time](World::agreed_wall) under a ring with smaller majorities.
+    agreed_by_fewer: Wall,
     /// The distinct replica counts in use.
     replica_counts: BTreeSet<u8>,
     /// The last read request.
@@ -236,6 +238,7 @@ impl World {
             awaited: BTreeSet::new(),
             intensity: 1,
             holders: cluster.ring.replicas,
+            agreed_by_fewer: Wall(0),
             replica_counts: [cluster.ring.replicas].into(),
             last_read: None,
             was_asked: false,

@@ -17,6 +17,7 @@ impl World {
             return;
         };
         self.note_renewals(&before, ring);
+        self.keep_agreed_wall();
         // The steps to a goal follow each other at once. The checker of liveness sees if they never end.
         // Other definitions are an operator's order.
         if before.goal().or(ring.goal()).is_none() && before.defined_at() == ring.defined_at() {

@@ -1,8 +1,11 @@
 //! The history of all wall clocks, used to judge which records may have expired.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use peer_ring_core::actor::Wall;
+use peer_ring_core::id::PartitionId;
+use peer_ring_core::ring::Ring;
 
 use crate::topology::NodeIndex;
 use crate::world::World;
@@ -36,8 +39,22 @@ impl World {
         let shown = |node: &Node| node.clock.foremost_wall(self.now.at);
         let mut shown: Vec<_> = self.nodes.iter().map(shown).collect();
         shown.sort_unstable();
-        let majority = usize::from(self.holders / 2 + 1).min(shown.len());
-        shown[shown.len() - majority].after(CLOCKS_DIFFER_BY).min(self.latest_wall())
+        let majority = (self.holding() / 2 + 1).min(shown.len());
+        let agreed = shown[shown.len() - majority].after(CLOCKS_DIFFER_BY);
+        agreed.min(self.latest_wall()).max(self.agreed_by_fewer)
+    }
+
+    /// How many owners hold a record now. A young cluster may have fewer than it is to have.
+    fn holding(&self) -> usize {
+        let owners = |ring: &Arc<Ring>| ring.owners(PartitionId(0), self.holders).len();
+        self.rings.newest().map_or(self.holders.into(), owners)
+    }
+
+    /// Notes what the owners of the newest ring have agreed on, if the next may need more of them.
+    pub(super) fn keep_agreed_wall(&mut self) {
+        if self.holding() / 2 < usize::from(self.holders / 2) {
+            self.agreed_by_fewer = self.agreed_wall();
+        }
     }
 
     /// Whether the wall clocks are further apart now than is tolerated.
@@ -89,5 +106,19 @@ mod tests {
         simulation.jump_clock("n2", 60_000);
         simulation.jump_clock("n2", -60_000);
         assert!(simulation.world().agreed_wall().0 - before.0 > 60_000);
+    }
+
+    #[test]
+    fn a_sole_owner_is_a_majority_only_while_it_is_alone() {
+        let mut simulation =
+            Simulation::new(1).nodes(1).spares(2).replicas(3).app(Kv::default()).start();
+        let before = simulation.world().agreed_wall();
+        let passed = |it: &Simulation<Kv>| (it.world().agreed_wall().0 - before.0) / 60_000;
+        simulation.jump_clock("n1", 60_000);
+        ["n2", "n3"].into_iter().for_each(|node| simulation.start(node));
+        simulation.settle();
+        assert_eq!(passed(&simulation), 1);
+        simulation.jump_clock("n1", 60_000);
+        assert_eq!(passed(&simulation), 1);
     }
 }
