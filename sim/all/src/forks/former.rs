@@ -26,6 +26,10 @@ pub fn returns_after_a_drop(seed: u64) -> Result<(), Violation> {
     story.pass(Duration::from_secs(30));
     story.at = NODES[0];
     assert_eq!(story.ask("DROP"), Some(Told::word("OK")));
+    // An agreed namespace is also spared because the node has missed a switch.
+    if seed.is_multiple_of(2) {
+        story.make_plain();
+    }
     story.world.start(NODES[2]);
     story.pass(Duration::from_secs(30));
     match (story.world.is_unfinished(), story.ask("GET {0}q1")) {
