@@ -654,7 +654,8 @@ pub struct PersistedIdentity {
     pub promised: ::core::option::Option<Ballot>,
     #[prost(message, optional, tag = "5")]
     pub accepted: ::core::option::Option<Proposal>,
-    /// What it knows as a witness: see Ledger::encode. Empty without a feature level.
+    /// What it knows as a witness: see Ledger::encode. Without a feature level it has only uncompared
+    /// namespaces, and earlier releases skip it.
     #[prost(bytes = "bytes", tag = "6")]
     pub ledger: ::prost::bytes::Bytes,
 }

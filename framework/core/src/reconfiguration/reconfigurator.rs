@@ -377,6 +377,10 @@ impl Reconfigurator {
         let sum = |of: fn(&Progress) -> u32| self.progress.iter().map(of).sum::<u32>();
         let (pending, strays) = (sum(|it| it.pending), sum(|it| it.strays));
         let under_replicated = sum(|it| it.under_replicated);
+        if is_known && under_replicated == 0 && !self.doubts().uncompared.is_empty() {
+            self.voter.ledger_mut().doubts.uncompared.clear();
+            self.witness.has_news = true;
+        }
         let bytes = self.progress.iter().map(|it| it.bytes).sum();
         let memory = self.progress.iter().map(|it| it.memory).reduce(Capacity::and);
         let has_too_many_tombstones = self.progress.iter().any(|it| it.has_too_many_tombstones);

@@ -85,6 +85,9 @@ pub struct Doubts {
     /// The namespaces that it had before a refutation or a recovery, and that no ring has defined since. Its replicas set
     /// their records aside, also after a crash.
     pub undefined: BTreeSet<String>,
+    /// The namespaces that have become agreed, until no partition of this node is under-replicated. It may be alone with
+    /// failed plain writes of them, so its replicas set their records aside if it ceases to be a member.
+    pub uncompared: BTreeSet<String>,
 }
 
 /// The time in which a node may have served with a disk that was put back, or together with such a disk.
@@ -146,11 +149,14 @@ impl Ledger {
     /// only read. The parts after that may be missing.
     #[must_use]
     pub fn encode(&self) -> Bytes {
-        let Doubts { unheard, fork: Fork { since, shared_with, put_back }, is_given_up, undefined } =
-            &self.doubts;
+        let Doubts { unheard, fork, is_given_up, undefined, uncompared } = &self.doubts;
+        let Fork { since, shared_with, put_back } = fork;
         let first = (self.count, self.vote, BTreeMap::<u64, [u64; 4]>::new());
         let parts = (first, (unheard, since, shared_with), (put_back, is_given_up, &self.runs));
         match (self.records_written, undefined.is_empty()) {
+            (written, _) if !uncompared.is_empty() => {
+                encode(&(parts, written, undefined, uncompared))
+            }
             (0, true) => encode(&parts),
             (written, true) => encode(&(parts, written)),
             (written, false) => encode(&(parts, written, undefined)),
@@ -167,8 +173,8 @@ impl Ledger {
             runs.note(Seat(seat), Reading { vote, run, began, count, started: Wall::default() });
         }
         let (records_written, undefined) = (next_part(&mut bytes)?, next_part(&mut bytes)?);
-        let fork = Fork { since, shared_with, put_back };
-        let doubts = Doubts { unheard, fork, is_given_up, undefined };
+        let (fork, uncompared) = (Fork { since, shared_with, put_back }, next_part(&mut bytes)?);
+        let doubts = Doubts { unheard, fork, is_given_up, undefined, uncompared };
         bytes.is_empty().then_some(Self { count, vote, runs, doubts, records_written })
     }
 
@@ -356,6 +362,17 @@ mod tests {
         let mut ledger = Ledger::default();
         ledger.doubts.undefined.insert("x".to_owned());
         assert_eq!(ledger.encode(), [&Ledger::default().encode()[..], &[0, 1, 1, b'x']].concat());
+        assert_eq!(Ledger::decode(&ledger.encode()), Some(ledger));
+    }
+
+    #[test]
+    fn the_uncompared_namespaces_come_last() {
+        let mut ledger = Ledger::default();
+        ledger.doubts.uncompared.insert("x".to_owned());
+        assert_eq!(
+            ledger.encode(),
+            [&Ledger::default().encode()[..], &[0, 0, 1, 1, b'x']].concat()
+        );
         assert_eq!(Ledger::decode(&ledger.encode()), Some(ledger));
     }
 }

@@ -113,7 +113,7 @@ pub enum In {
     RolledBack(Arc<Fork>),
     /// These namespaces are of a history that the cluster has gone on without.
     Undefined(Arc<[String]>),
-    /// These namespaces have become agreed, and the node was evicted before it had compared its records.
+    /// These namespaces have become agreed, and the node has ceased to be a member before it had compared its records.
     Uncompared(Arc<[String]>),
     /// Whether a member speaks no wire version with watermarks.
     OldWire(bool),

@@ -298,6 +298,17 @@ impl Ring {
         self.definitions().is_none_or(|all| all.contains_key(name))
     }
 
+    /// The namespaces that have become agreed since the ring `before`, and may have had plain writes.
+    pub(crate) fn switched_since<'a>(
+        &'a self,
+        before: &'a Self,
+    ) -> impl Iterator<Item = &'a String> {
+        let is_created = |name: &str| {
+            !before.defines(name) && self.definitions().is_some_and(|all| all.contains_key(name))
+        };
+        self.agreed().difference(before.agreed()).filter(move |name| !is_created(name))
+    }
+
     /// This undecided ring, which removes the namespace `name`.
     pub(super) fn dropping(self, name: &str) -> Self {
         if !self.is_finalized() {

@@ -89,8 +89,6 @@ pub struct Shard {
     last_progress: LastProgress,
     /// The partitions whose local replica has missed a write that this shard coordinated.
     own_misses: BTreeSet<PartitionId>,
-    /// The namespaces that have become agreed, until no partition is under-replicated.
-    uncompared: BTreeSet<String>,
     /// The members that have ceased to own its partitions. They may still be handing them over.
     former_owners: BTreeSet<(Seat, PartitionId)>,
 }
@@ -153,7 +151,6 @@ impl Shard {
             has_moved: false,
             last_progress: LastProgress::default(),
             own_misses: BTreeSet::new(),
-            uncompared: BTreeSet::new(),
             former_owners: BTreeSet::new(),
         };
         for partition in shard.replicas.hosted() {
@@ -238,6 +235,7 @@ impl Shard {
             self.sort(now);
             self.ticks.set_ring(now, ring, self.replicas.hosted().into_iter());
             before.iter().for_each(|before| self.doubt_plain_writes(before, ring));
+            self.give_up_plain_writes(ring, &view.health.trust().doubts.uncompared);
             match before {
                 Some(before) if before.partitioning() != ring.partitioning() => {
                     self.doubt_all(ring)

@@ -304,7 +304,7 @@ fn keep(
     let (path, who) = (directory.path().to_owned(), memory.identity());
     let write = move |state: &paxos::State| {
         let mut state = state.clone();
-        // Before the feature level, the file must stay as earlier releases write it.
+        // Before the feature level, the file has no such count, as in earlier releases.
         let disk =
             disk.as_ref().filter(|_| state.ring.as_ref().is_some_and(|it| it.is_finalized()));
         state.ledger.records_written = disk.map_or(0, |it| it.written());

@@ -72,7 +72,10 @@ impl Reconfigurator {
         if before.as_ref().is_some_and(|before| before.epoch().next() < ring.epoch()) {
             reached(Mark::LearntLate);
         }
-        before.iter().for_each(|before| self.note_undefined(ring, before, is_refuted));
+        if let Some(before) = &before {
+            self.note_undefined(ring, before, is_refuted);
+            self.note_uncompared(ring, before);
+        }
         self.keep(out);
         self.learnt += 1;
         self.enter(now, ring, before.as_deref(), out);
@@ -86,6 +89,13 @@ impl Reconfigurator {
             undefined.extend(before.definitions().into_iter().flat_map(|all| all.keys().cloned()));
         }
         undefined.retain(|name| !ring.defines(name));
+    }
+
+    /// Notes the namespaces that `ring` has made agreed. They are persisted with it, so no crash comes between.
+    fn note_uncompared(&mut self, ring: &Ring, before: &Ring) {
+        let uncompared = &mut self.voter.ledger_mut().doubts.uncompared;
+        uncompared.extend(ring.switched_since(before).cloned());
+        uncompared.retain(|name| ring.agreed().contains(name));
     }
 
     /// Whether this node keeps its ring, since the later `ring` is of another history and nothing refutes its own. The

@@ -37,6 +37,8 @@ struct Nodes {
     left: BTreeSet<Seat>,
     /// Nodes whose replicas never complete their handoff.
     unready: BTreeSet<Seat>,
+    /// How many partitions each shard reports as under-replicated under a new ring.
+    under_replicated: u32,
     expect: usize,
     partitions: u32,
     wire: u32,
@@ -95,6 +97,7 @@ impl Nodes {
             answers: BTreeMap::new(),
             left: BTreeSet::new(),
             unready: BTreeSet::new(),
+            under_replicated: 0,
             expect,
             partitions: 8,
             definitions: Default::default(),
@@ -266,8 +269,9 @@ impl Nodes {
         node.rings.push(Arc::clone(&ring));
         node.ring = Some(Arc::clone(&ring));
         let pending = u32::from(self.unready.contains(&at));
+        let (epoch, under_replicated) = (ring.epoch(), self.under_replicated);
         let progress =
-            Progress { epoch: ring.epoch(), pending, bytes: 1_000, ..Progress::default() };
+            Progress { epoch, pending, bytes: 1_000, under_replicated, ..Progress::default() };
         self.tell(at, ControlIn::Shard { index: 0, report: Report::Progress(progress) });
     }
 

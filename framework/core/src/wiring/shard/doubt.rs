@@ -1,12 +1,13 @@
 //! Finds owners that may lack writes which no node tracks.
 
+use std::collections::BTreeSet;
 use std::iter;
 use std::sync::Arc;
 
 use crate::handoff::outgoing;
 use crate::id::{PartitionId, Seat};
 use crate::replica;
-use crate::ring::{Member, Ring, Tenure};
+use crate::ring::{Member, Ring};
 use crate::wiring::shard::{Shard, Step};
 
 impl Shard {
@@ -46,27 +47,22 @@ impl Shard {
 
     /// A plain write that has failed may be on one replica alone. In an agreed namespace, readers would see it and the
     /// proposer would not. So when a namespace becomes agreed, all replicas compare, also where there is no exchange.
-    /// Nobody waits for a member that is removed in its absence, so that one sets the namespace aside.
     pub(super) fn doubt_plain_writes(&mut self, before: &Ring, now: &Ring) {
-        let is_created = |name: &str| {
-            !before.defines(name) && now.definitions().is_some_and(|all| all.contains_key(name))
-        };
-        let switched = now.agreed().difference(before.agreed()).filter(|name| !is_created(name));
-        let has_switched = switched.clone().next().is_some();
-        self.uncompared.extend(switched.cloned());
-        self.uncompared.retain(|name| now.agreed().contains(name));
-        // A leaver that is in touch learns of the end of its move and of a switch in two steps.
-        let was_away = |it: &Member| it.tenure == Tenure::Member || has_switched;
-        let is_gone =
-            before.member(self.seat).is_some_and(was_away) && now.member(self.seat).is_none();
-        if is_gone && !self.uncompared.is_empty() {
-            let names: Arc<[String]> = std::mem::take(&mut self.uncompared).into_iter().collect();
-            self.tell_all_replicas(|| replica::In::Uncompared(Arc::clone(&names)));
-        }
-        for partition in self.replicas.hosted() {
-            if has_switched && now.has_replica(partition, self.seat) {
-                self.compare_both_ways(now, partition);
+        if now.switched_since(before).next().is_some() {
+            for partition in self.replicas.hosted() {
+                if now.has_replica(partition, self.seat) {
+                    self.compare_both_ways(now, partition);
+                }
             }
+        }
+    }
+
+    /// Nobody waits for a former member that is cut off, which may happen at any time. So it hands over nothing of the
+    /// agreed namespaces that it has left `uncompared`.
+    pub(super) fn give_up_plain_writes(&mut self, ring: &Ring, uncompared: &BTreeSet<String>) {
+        if ring.member(self.seat).is_none() && !uncompared.is_empty() {
+            let names: Arc<[String]> = uncompared.iter().cloned().collect();
+            self.tell_all_replicas(|| replica::In::Uncompared(Arc::clone(&names)));
         }
     }
 

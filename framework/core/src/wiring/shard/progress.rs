@@ -78,7 +78,9 @@ impl Shard {
         progress.memory = self.memory.capacity(cached_bytes);
         progress.has_too_many_tombstones = self.memory.has_too_many_tombstones();
         // Hints count always. A former owner's records count while they may include a failed plain write.
-        let strays = if self.uncompared.is_empty() { 0 } else { progress.strays };
+        let is_uncompared = !self.persistence.trust().doubts.uncompared.is_empty()
+            && self.ring().is_some_and(|ring| ring.member(self.seat).is_some());
+        let strays = if is_uncompared { progress.strays } else { 0 };
         let elsewhere = self.owned().hinted.max(strays) as usize;
         // These count, so that a check after `wait --replicated` finds all suspects in the ring.
         let unlisted = self.replicas().filter(|(_, it)| it.has_unlisted_suspects()).count();
@@ -148,9 +150,6 @@ impl Shard {
             self.has_moved = false;
             self.last_progress.bytes_at = None;
             let mut progress = self.progress();
-            if progress.under_replicated == 0 {
-                self.uncompared.clear();
-            }
             progress.has_too_many_tombstones |= cfg!(feature = "simulation")
                 && self.ring.as_ref().is_some_and(|ring| ring.has_generations())
                 && self.coordinator.sees_a_peer_down()

@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use super::*;
 use crate::actor::{Actor, Now, Outbox, Wall};
+use crate::reconfiguration::witness::Trust;
 use crate::record::Freshness;
 use crate::ring::{Definition, Definitions, Member, Ring};
-use crate::view::View;
+use crate::view::{Health, View};
 
 #[test]
 fn owners_compare_their_records_when_a_former_owner_loses_its_memory() {
@@ -92,16 +93,12 @@ fn agree(cluster: &mut Cluster, names: &[&str]) {
     cluster.decide(cluster.ring.agree_on(Wall::default(), names));
 }
 
-/// Evicts `a`, and tells it.
-fn evict(cluster: &mut Cluster) -> &Shard {
-    cluster.stop("a");
-    cluster.decide(cluster.ring.without(Wall::default(), &[seat("a")], &[]).unwrap());
-    told(cluster)
-}
-
-/// Tells `a` the ring, and ignores its outputs: the cluster would take any loss for a mistake.
-fn told(cluster: &mut Cluster) -> &Shard {
-    let view = View { ring: Some(Arc::clone(&cluster.ring)), ..View::default() };
+/// Tells `a` the ring and its `uncompared` namespaces. Ignores its outputs: the cluster would take any loss for a mistake.
+fn told<'a>(cluster: &'a mut Cluster, uncompared: &[&str]) -> &'a Shard {
+    let mut trust = Trust::default();
+    trust.doubts.uncompared.extend(uncompared.iter().map(ToString::to_string));
+    let health = Arc::new(Health::default().with_trust(trust));
+    let view = View { ring: Some(Arc::clone(&cluster.ring)), health };
     cluster.call(seat("a"), 0, |shard, now, _| {
         shard.handle(now, ShardIn::View(view), &mut Outbox::new());
     });
@@ -109,91 +106,51 @@ fn told(cluster: &mut Cluster) -> &Shard {
 }
 
 #[test]
-fn an_evicted_node_keeps_its_records_unless_they_are_agreed_and_uncompared() {
-    let keeps = |steps: &dyn Fn(&mut Cluster)| {
-        let mut cluster = with_a_failed_write();
-        steps(&mut cluster);
-        evict(&mut cluster).stats().records == 1
-    };
-    assert!(keeps(&|_| {}));
-    assert!(!keeps(&|it| agree(it, &[sample::APP])), "it knew of the switch");
-    assert!(!keeps(&|it| {
-        it.stop("a");
-        agree(it, &[sample::APP]);
-    }));
-    assert!(keeps(&|it| {
-        agree(it, &[sample::APP]);
-        it.wait(1);
-    }));
-    assert!(keeps(&|it| {
-        agree(it, &[sample::APP]);
-        agree(it, &[]);
-    }));
-}
-
-/// The same cluster once `a` has begun to leave, and is cut off.
-fn leaving() -> Cluster {
-    let mut cluster = with_a_failed_write();
-    cluster.stop("a");
-    let mut others = cluster.ring.members().to_vec();
-    others.retain(|it| it.seat() != seat("a"));
-    cluster.decide(cluster.ring.begin(Wall::default(), others).unwrap());
-    cluster.tell_ring("a");
-    cluster.wait(2);
-    cluster
-}
-
-fn end_move(cluster: &mut Cluster) {
-    cluster.decide(cluster.ring.settle(Wall::default()));
-}
-
-#[test]
-fn a_node_that_leaves_amid_a_switch_is_awaited_until_it_has_handed_over() {
-    let switch: fn(&mut Cluster) = |it| agree(it, &[sample::APP]);
-    for steps in [[end_move, switch], [switch, end_move]] {
-        let mut cluster = leaving();
-        for step in steps {
-            step(&mut cluster);
-            cluster.tell_ring("a");
-            cluster.wait(2);
-        }
-        assert_eq!(cluster.shard("a").progress().under_replicated, 1);
-        cluster.come_back("a");
-        cluster.wait(20);
-        assert_eq!(cluster.shard("a").progress().under_replicated, 0);
-        assert_eq!(NODES.map(|it| cluster.shard(it).stats().records), [0, 1, 1]);
-    }
-}
-
-#[test]
-fn a_leaver_that_has_missed_its_leave_and_a_switch_keeps_no_failed_write() {
-    let mut cluster = leaving();
-    end_move(&mut cluster);
-    agree(&mut cluster, &[sample::APP]);
-    assert_eq!(told(&mut cluster).stats().records, 0);
-}
-
-#[test]
-fn a_second_switch_neither_forgets_an_uncompared_namespace_nor_doubts_a_compared_one() {
-    let records = [0, 1].map(|seconds| {
-        let mut cluster = with_a_failed_write();
-        agree(&mut cluster, &[sample::APP]);
-        cluster.wait(seconds);
-        agree(&mut cluster, &[sample::APP, "other"]);
-        evict(&mut cluster).stats().records
-    });
-    assert_eq!(records, [0, 1]);
-}
-
-#[test]
-fn the_records_that_an_evicted_node_keeps_are_not_under_replicated() {
-    for names in [&[][..], &["other"]] {
+fn an_evicted_node_keeps_its_records_unless_they_are_uncompared() {
+    for (names, kept) in [(&[][..], 1), (&["other"], 1), (&[sample::APP], 0)] {
         let mut cluster = with_a_failed_write();
         cluster.stop("a");
         agree(&mut cluster, names);
-        let progress = evict(&mut cluster).progress();
-        assert_eq!((progress.strays, progress.under_replicated), (1, 0), "{names:?}");
+        assert_eq!(told(&mut cluster, names).stats().records, 1, "as a member");
+        cluster.decide(cluster.ring.without(Wall::default(), &[seat("a")], &[]).unwrap());
+        let shard = told(&mut cluster, names);
+        assert_eq!((shard.stats().records, shard.progress().under_replicated), (kept, 0));
     }
+}
+
+/// The same cluster once `a` is cut off, and a move has made `change` to the members.
+fn moved(change: impl Fn(&mut Vec<Member>)) -> Cluster {
+    let mut cluster = with_a_failed_write();
+    cluster.stop("a");
+    let mut members = cluster.ring.members().to_vec();
+    change(&mut members);
+    cluster.decide(cluster.ring.begin(Wall::default(), members).unwrap());
+    cluster.tell_ring("a");
+    cluster.wait(2);
+    cluster.decide(cluster.ring.settle(Wall::default()));
+    cluster.tell_ring("a");
+    cluster
+}
+
+#[test]
+fn a_leaver_hands_no_failed_write_over_after_a_switch() {
+    let mut cluster = moved(|members| members.retain(|it| it.seat() != seat("a")));
+    assert_eq!(cluster.shard("a").stats().records, 1);
+    agree(&mut cluster, &[sample::APP]);
+    assert_eq!(told(&mut cluster, &[sample::APP]).stats().records, 0);
+}
+
+#[test]
+fn a_former_owner_that_is_a_member_is_awaited_after_a_switch_until_it_has_handed_over() {
+    let mut cluster = moved(|members| members[0].weight = 0);
+    assert_eq!(cluster.shard("a").progress().under_replicated, 0);
+    agree(&mut cluster, &[sample::APP]);
+    assert_eq!(told(&mut cluster, &[sample::APP]).progress().under_replicated, 1);
+    cluster.come_back("a");
+    cluster.tell_ring("a");
+    cluster.wait(20);
+    assert_eq!(told(&mut cluster, &[sample::APP]).progress().under_replicated, 0);
+    assert_eq!(NODES.map(|it| cluster.shard(it).stats().records), [0, 1, 1]);
 }
 
 #[test]

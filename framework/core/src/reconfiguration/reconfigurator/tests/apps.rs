@@ -1,6 +1,7 @@
 //! The consistency of an app that a later release adds.
 
 use super::*;
+use crate::reconfiguration::witness::COUNT_EVERY;
 use crate::ring::{Definition, FEATURE_LEVEL};
 
 const NAMES: [&str; 3] = ["a", "b", "c"];
@@ -51,6 +52,26 @@ fn an_app_that_an_operator_has_made_quorum_stays_so_until_the_next_order() {
     set(&mut nodes, "old", true);
     assert_eq!(agreed(&nodes), ["old"]);
     assert!(nodes.ring("b").lineage().unagreed.is_empty());
+}
+
+#[test]
+fn a_switch_stays_on_the_disk_as_uncompared_until_nothing_is_under_replicated() {
+    fn uncompared(nodes: &Nodes) -> Vec<&str> {
+        nodes.kept[&seat("b")].ledger.doubts.uncompared.iter().map(String::as_str).collect()
+    }
+    for wire in [FEATURE_LEVEL - 1, FEATURE_LEVEL] {
+        let mut nodes = founded(wire);
+        nodes.under_replicated = 1;
+        ["x", "y", "z"].iter().for_each(|name| set(&mut nodes, name, true));
+        set(&mut nodes, "y", false);
+        restart(&mut nodes, &["b"]);
+        assert_eq!(uncompared(&nodes), ["x", "z"]);
+        nodes.ready("b");
+        nodes.pass(COUNT_EVERY);
+        assert!(uncompared(&nodes).is_empty());
+        set(&mut nodes, "y", true);
+        assert_eq!(uncompared(&nodes), ["y"]);
+    }
 }
 
 #[test]
