@@ -330,8 +330,8 @@ fn log_loss(partition: PartitionId, loss: Loss) {
         Loss::Superseded(values) => tracing::error!(
             %partition,
             values,
-            "the partition has gone on without some records of this node, so they are dropped here. With a data \
-             directory, their values are in `records.set-aside`"
+            "the partition has gone on without some records of this node, after a recovery or a switch to `agreed`, so \
+             they are dropped here. With a data directory, their values are in `records.set-aside`"
         ),
         Loss::Doubtful(values) => tracing::warn!(
             %partition,
