@@ -9,6 +9,7 @@
 //! A script that meets a limit is **stopped**: it cannot catch the error, and it writes and publishes nothing.
 
 mod budget;
+mod compiled;
 mod json;
 mod msgpack;
 mod values;
@@ -18,8 +19,8 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 use mlua::{
-    FromLuaMulti, Function, HookTriggers, IntoLuaMulti, Lua, LuaOptions, MultiValue, StdLib, Table,
-    VmState,
+    FromLuaMulti, Function, HookTriggers, IntoLuaMulti, Lua, LuaOptions, MultiValue, RegistryKey,
+    StdLib, VmState,
 };
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -30,6 +31,7 @@ use crate::redis::row::{Handler, PlannedCommand};
 use crate::redis::run::Runner;
 use crate::redis::{Call, CommandError, Value, position};
 use budget::{Budget, COPIED_BYTES_A_STEP, PARSED_BYTES_A_STEP, STEPS_MAX};
+use compiled::Compiled;
 
 /// The limits of one run.
 const MEMORY_BYTES_MAX: usize = 128 << 20;
@@ -41,9 +43,11 @@ const SOURCE_BYTES_MAX: usize = 1 << 20;
 const STEPS_A_LOOK: u32 = 200;
 /// A state that has grown beyond this is dropped after its run.
 const KEPT_BYTES_MAX: usize = 8 << 20;
+/// A key or an argument takes less than this in Lua, besides its bytes.
+const WORD_BYTES_MAX: usize = 128;
 
 thread_local! {
-    static ENGINE: Cell<Option<Engine>> = const { Cell::new(None) };
+    static ENGINE: Cell<Option<Box<Engine>>> = const { Cell::new(None) };
 }
 
 /// A Lua state, and the entries of its sandbox.
@@ -52,6 +56,7 @@ struct Engine {
     compile: Function,
     run: Function,
     budget: Rc<Budget>,
+    compiled: Compiled,
 }
 
 /// The name by which `EVALSHA` calls a script.
@@ -103,7 +108,7 @@ impl Runner<'_, '_, '_> {
         let result = with_engine(|engine| {
             let script = engine.compile(&call.source)?;
             let may_write = call.may_write && may_write(&call.source)?;
-            let result = engine.budget.guard(engine.call(script, self, call, may_write));
+            let result = engine.budget.guard(engine.call(&script, self, call, may_write));
             let reply = result.unwrap_or_else(|cause| failure(&cause));
             let stop = engine.budget.take_stop();
             is_ours = stop.is_some() || engine.budget.has_missed();
@@ -116,10 +121,11 @@ impl Runner<'_, '_, '_> {
     }
 }
 
-fn with_engine<T>(work: impl FnOnce(&Engine) -> Result<T, Value>) -> Result<T, Value> {
-    let engine = ENGINE.take().map_or_else(Engine::new, Ok).map_err(|cause| failure(&cause))?;
+fn with_engine<T>(work: impl FnOnce(&mut Engine) -> Result<T, Value>) -> Result<T, Value> {
+    let new = || Engine::new().map(Box::new).map_err(|cause| failure(&cause));
+    let mut engine = ENGINE.take().map_or_else(new, Ok)?;
     engine.budget.renew();
-    let result = work(&engine);
+    let result = work(&mut engine);
     ENGINE.set(Some(engine).filter(|engine| engine.lua.used_memory() <= KEPT_BYTES_MAX));
     result
 }
@@ -163,10 +169,13 @@ impl Engine {
         lua.set_hook(HookTriggers::new().every_nth_instruction(STEPS_A_LOOK), move |_, _| {
             of_hook.spend(STEPS_A_LOOK.into()).map(|()| VmState::Continue)
         })?;
-        Ok(Self { lua, compile, run, budget })
+        Ok(Self { lua, compile, run, budget, compiled: Compiled::default() })
     }
 
-    fn compile(&self, source: &[u8]) -> Result<Function, Value> {
+    fn compile(&mut self, source: &[u8]) -> Result<Rc<RegistryKey>, Value> {
+        if let Some(script) = self.compiled.get(source) {
+            return Ok(script);
+        }
         if source.len() > SOURCE_BYTES_MAX {
             return Err(error(format_args!(
                 "TOOLARGE a script has at most {SOURCE_BYTES_MAX} bytes"
@@ -174,7 +183,9 @@ impl Engine {
         }
         let compile = |text| self.compile.call::<(Option<Function>, Option<mlua::String>)>(text);
         match self.lua.create_string(source).and_then(compile).map_err(|cause| failure(&cause))? {
-            (Some(script), _) => Ok(script),
+            (Some(script), _) => {
+                self.compiled.add(&self.lua, source, script).map_err(|cause| failure(&cause))
+            }
             (None, why) => {
                 let why = why.map(|why| why.to_string_lossy()).unwrap_or_default();
                 Err(error(format_args!("ERR Error compiling script (new function): {why}")))
@@ -184,22 +195,16 @@ impl Engine {
 
     fn call(
         &self,
-        script: Function,
+        script: &RegistryKey,
         runner: &mut Runner<'_, '_, '_>,
         call: &Call,
         may_write: bool,
     ) -> mlua::Result<Value> {
-        let list = |words: &[Bytes]| -> mlua::Result<Table> {
-            // One at a time: Lua has room for only some thousand values that Rust refers to.
-            let list = self.lua.create_table_with_capacity(words.len(), 0)?;
-            words.iter().try_for_each(|it| list.raw_push(self.lua.create_string(it)?))?;
-            Ok(list)
-        };
         let room = runner.keys.sizes.value_bytes_max as usize;
         let stamp = runner.keys.records.version().map_or(0, |version| version.stamp.0);
         let seed = scramble(stamp ^ runner.position);
         let (is_done, result): (bool, mlua::Value) = self.lua.scope(|scope| {
-            let command = scope.create_function_mut(|lua, words: MultiValue| {
+            let command = |lua: &Lua, words: MultiValue| {
                 self.budget.spend(STEPS_A_LOOK.into())?;
                 let before = runner.keys.work_bytes;
                 let reply =
@@ -215,11 +220,17 @@ impl Engine {
                 let bytes = runner.keys.work_bytes - before + reply.bytes() as u64;
                 self.budget.spend(bytes / COPIED_BYTES_A_STEP)?;
                 self.budget.guard(values::to_lua(lua, reply))
+            };
+            let words = call.keys.iter().chain(&call.arguments);
+            let bytes = words.map(|it| it.len() + WORD_BYTES_MAX).sum();
+            let (keys, arguments, command) = self.between_scripts(bytes, || {
+                let list = |words| values::list(&self.lua, words);
+                Ok((list(&call.keys)?, list(&call.arguments)?, scope.create_function_mut(command)?))
             })?;
-            self.run.call((script, list(&call.keys)?, list(&call.arguments)?, command, seed))
+            self.run.call((script, keys, arguments, command, seed))
         })?;
         match (is_done, result) {
-            (true, result) => values::from_lua(&result, room),
+            (true, result) => self.between_scripts(0, || values::from_lua(&result, room)),
             (false, mlua::Value::Error(cause)) => Err(*cause),
             (false, mlua::Value::String(text)) if text == "not enough memory" => {
                 Err(mlua::Error::MemoryError(String::new()))
@@ -233,6 +244,24 @@ impl Engine {
                 _ => error("ERR the script has failed without a message"),
             }),
         }
+    }
+
+    /// Does `work`, which runs no Lua code, and adds at most `bytes` and a few small values to the state.
+    ///
+    /// Under a memory limit, `mlua` makes each value in a protected call, at three times the cost. So the limit is
+    /// lifted if it is out of reach. That must not happen while a script runs: with its stack nearly full, the
+    /// collector could raise an error, which would skip the rest of this function.
+    fn between_scripts<T>(
+        &self,
+        bytes: usize,
+        work: impl FnOnce() -> mlua::Result<T>,
+    ) -> mlua::Result<T> {
+        if self.lua.used_memory() + bytes > MEMORY_BYTES_MAX / 4 {
+            return work();
+        }
+        self.lua.set_memory_limit(0)?;
+        let result = work();
+        self.lua.set_memory_limit(MEMORY_BYTES_MAX).and(result)
     }
 }
 
@@ -377,3 +406,6 @@ fn limit(text: impl std::fmt::Display) -> mlua::Error {
 fn error(text: impl std::fmt::Display) -> Value {
     Value::Error(text.to_string().into())
 }
+
+#[cfg(test)]
+mod tests;

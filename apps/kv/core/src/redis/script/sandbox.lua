@@ -5,7 +5,7 @@
 
 local host = ...
 local spend, find, rep = host.spend, string.find, string.rep
-local sort, insert, remove = table.sort, table.insert, table.remove
+local sort, insert, remove, type = table.sort, table.insert, table.remove, type
 
 local BYTES_A_STEP = 32
 local FREE_BYTES = 1024 -- Less work than this is paid for by the steps around it.
@@ -268,26 +268,15 @@ local of_globals = {
   __newindex = function() error('Attempt to modify a readonly table', 2) end,
 }
 
--- Compiled scripts, by their text. All are dropped when a new one would take them past this many bytes.
-local KEPT_BYTES_MAX, BYTES_A_SCRIPT = 256 * 1024, 256
-local compiled, kept_bytes = {}, 0
-
 local function compile(source)
-  if compiled[source] then return compiled[source] end
   -- Bytecode could escape the sandbox.
   if source:byte() == 27 then return nil, 'user_script:1: a script must be text' end
-  local script, why = loadstring(source:sub(1, 2) == '#!' and '--' .. source or source, '@user_script')
-  if script then
-    local bytes = #source + BYTES_A_SCRIPT
-    if kept_bytes + bytes > KEPT_BYTES_MAX then compiled, kept_bytes = {}, 0 end
-    compiled[source], kept_bytes = script, kept_bytes + bytes
-  end
-  return script, why
+  return loadstring(source:sub(1, 2) == '#!' and '--' .. source or source, '@user_script')
 end
 
 local function run(script, keys, arguments, on_command, first_seed)
   command, seed = on_command, first_seed
-  local own = { KEYS = keys, ARGV = arguments }
+  local own = { KEYS = keys, ARGV = arguments, _G = true } -- With its final size.
   own._G = own
   return pcall(setfenv(script, setmetatable(own, of_globals)))
 end

@@ -1,7 +1,7 @@
 //! Converts between Redis's replies and Lua's values, by Redis's rules.
 
 use bytes::Bytes;
-use mlua::{Lua, MultiValue, Table};
+use mlua::{Either, Lua, MultiValue, Table};
 
 use super::{Failed, error, limit};
 use crate::redis::Value;
@@ -25,8 +25,9 @@ pub(super) fn words(values: MultiValue) -> Result<Vec<Bytes>, Failed> {
             Err(Failed::Limit(error("TOOLARGE the command is too large")))
         }
         mlua::Value::String(text) => {
-            bytes += text.as_bytes().len();
-            Ok(Bytes::copy_from_slice(&text.as_bytes()))
+            let word = Bytes::copy_from_slice(&text.as_bytes());
+            bytes += word.len();
+            Ok(word)
         }
         mlua::Value::Integer(number) => Ok(number.to_string().into()),
         mlua::Value::Number(number) => Ok(number.to_string().into()),
@@ -35,6 +36,15 @@ pub(super) fn words(values: MultiValue) -> Result<Vec<Bytes>, Failed> {
         ))),
     };
     values.into_iter().map(word).collect()
+}
+
+/// `KEYS` or `ARGV`.
+pub(super) fn list(lua: &Lua, words: &[Bytes]) -> mlua::Result<Table> {
+    // Only text reaches Lua without a reference, which costs as much as the string.
+    lua.create_sequence_from(words.iter().map(|word| match str::from_utf8(word) {
+        Ok(text) => Either::Left(text),
+        Err(_) => Either::Right(mlua::String::wrap(word)),
+    }))
 }
 
 pub(super) fn to_lua(lua: &Lua, value: Value) -> mlua::Result<mlua::Value> {
