@@ -1,6 +1,6 @@
 //! The keys of one namespace, as a change sees them: whole keys and values, within the limits.
 
-use std::collections::BTreeMap;
+mod tally;
 
 use bytes::Bytes;
 use peer_ring_core::actor::Wall;
@@ -15,6 +15,7 @@ use crate::long_key;
 use crate::namespace::Namespace;
 use crate::record::{Expiry, Found, RecordKey, record_key};
 use crate::unmet::{TooLarge, Unmet, WRITTEN_KEYS_MAX};
+use tally::{Tally, Total};
 
 /// A namespace's keys in one partition, lent to one change.
 #[doc(hidden)]
@@ -23,9 +24,7 @@ pub struct Keyspace<'a, 'r> {
     pub namespace: &'a Namespace,
     pub sizes: Sizes,
     log: Log,
-    /// The size of each record written, by the hash of its key.
-    written: BTreeMap<u64, usize>,
-    written_bytes: usize,
+    written: Tally,
     /// See [`Keyspace::count_one`].
     counted: u32,
     /// The bytes that were read and written so far. Scripts are charged for them.
@@ -44,8 +43,7 @@ impl<'a, 'r> Keyspace<'a, 'r> {
             namespace,
             sizes,
             log,
-            written: BTreeMap::new(),
-            written_bytes: 0,
+            written: Tally::default(),
             counted: 0,
             work_bytes: 0,
         }
@@ -122,22 +120,12 @@ impl<'a, 'r> Keyspace<'a, 'r> {
     /// Counts the heads and pages of collections as written, unless they exceed a limit.
     pub fn admit_all<'k>(
         &mut self,
-        all: impl Iterator<Item = (&'k [u8], usize)> + Clone,
+        all: impl Iterator<Item = (&'k [u8], usize)>,
     ) -> Result<(), TooLarge> {
-        let (mut count, mut bytes) = (self.written.len(), self.written_bytes);
-        for (key, value_bytes) in all.clone() {
-            let before = self.written.get(&xxh3_64(key));
-            count += usize::from(before.is_none());
-            bytes =
-                (bytes + self.size(key, value_bytes)).saturating_sub(before.copied().unwrap_or(0));
-        }
-        self.check_change(count, bytes)?;
-        for (key, value_bytes) in all {
-            let size = self.size(key, value_bytes);
-            self.written.insert(xxh3_64(key), size);
-        }
-        self.written_bytes = bytes;
-        Ok(())
+        let (is_logged, bytes_max) = (self.log.is_on(), self.change_bytes_max());
+        let writes = all.map(|(key, bytes)| (xxh3_64(key), size(key, bytes, is_logged)));
+        let is_admitted = self.written.admit(writes, |total| fits(total, bytes_max));
+        if is_admitted { Ok(()) } else { Err(TooLarge::Change(bytes_max)) }
     }
 
     /// Writes the head of a collection that was [admitted](Keyspace::admit_all), or deletes it.
@@ -225,15 +213,25 @@ impl<'a, 'r> Keyspace<'a, 'r> {
     }
 
     /// Checks that keys and values of these sizes can all be written, before the first one is.
-    pub fn check_all(&self, sizes: impl ExactSizeIterator<Item = usize>) -> Result<(), TooLarge> {
-        let count = self.written.len() + sizes.len();
-        self.check_change(count, self.written_bytes + sizes.sum::<usize>())
+    pub fn check_all(
+        &mut self,
+        sizes: impl ExactSizeIterator<Item = usize>,
+    ) -> Result<(), TooLarge> {
+        let Total { records, bytes } = self.written.total();
+        self.check_change(records + sizes.len(), bytes + sizes.sum::<usize>())
     }
 
-    fn check_change(&self, keys: usize, bytes: usize) -> Result<(), TooLarge> {
-        let bytes_max = u64::from(self.sizes.key_bytes_max) + u64::from(self.sizes.value_bytes_max);
-        let fits = keys <= WRITTEN_KEYS_MAX && bytes as u64 <= bytes_max;
-        if fits { Ok(()) } else { Err(TooLarge::Change(bytes_max)) }
+    fn check_change(&self, records: usize, bytes: usize) -> Result<(), TooLarge> {
+        let bytes_max = self.change_bytes_max();
+        if fits(Total { records, bytes }, bytes_max) {
+            Ok(())
+        } else {
+            Err(TooLarge::Change(bytes_max))
+        }
+    }
+
+    fn change_bytes_max(&self) -> u64 {
+        u64::from(self.sizes.key_bytes_max) + u64::from(self.sizes.value_bytes_max)
     }
 
     fn admit(&mut self, key: &[u8], value_bytes: usize) -> Result<(), TooLarge> {
@@ -241,20 +239,9 @@ impl<'a, 'r> Keyspace<'a, 'r> {
         if key.len() > key_bytes_max as usize {
             return Err(TooLarge::Key(key_bytes_max));
         }
-        let (hash, bytes) = (xxh3_64(key), self.size(key, value_bytes));
-        let before = self.written.get(&hash).copied();
-        let total = self.written_bytes - before.unwrap_or(0) + bytes;
-        self.check_change(self.written.len() + usize::from(before.is_none()), total)?;
-        self.written.insert(hash, bytes);
-        self.work_bytes += bytes as u64;
-        self.written_bytes = total;
+        self.admit_all(std::iter::once((key, value_bytes)))?;
+        self.work_bytes += size(key, value_bytes, self.log.is_on()) as u64;
         Ok(())
-    }
-
-    fn size(&self, key: &[u8], value_bytes: usize) -> usize {
-        // An update and two timers repeat the key.
-        let copies = if self.log.is_on() { 3 } else { 0 };
-        key.len().min(long_key::KEPT_BYTES_MAX) * copies + key.len() + value_bytes
     }
 
     fn write(&mut self, key: &[u8], event: Event, write: impl FnOnce(&mut Records<'_>, &[u8])) {
@@ -264,4 +251,16 @@ impl<'a, 'r> Keyspace<'a, 'r> {
     fn record_key(&self, key: &[u8]) -> RecordKey {
         record_key(self.namespace, &long_key::stored_key(key))
     }
+}
+
+/// Whether one change may write so much.
+fn fits(total: Total, bytes_max: u64) -> bool {
+    total.records <= WRITTEN_KEYS_MAX && total.bytes as u64 <= bytes_max
+}
+
+/// What a write counts towards the size of its change.
+fn size(key: &[u8], value_bytes: usize, is_logged: bool) -> usize {
+    // An update and two timers repeat the key.
+    let copies = if is_logged { 3 } else { 0 };
+    key.len().min(long_key::KEPT_BYTES_MAX) * copies + key.len() + value_bytes
 }
