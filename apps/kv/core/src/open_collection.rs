@@ -21,7 +21,7 @@ pub(crate) use store::{Lent, Store};
 use crate::head::{CollectionError, Head, Id, Kind};
 use crate::history::Event;
 use crate::namespace::Namespace;
-use crate::record::{Expiry, RecordKey};
+use crate::record::{Expiry, RecordKey, key_of};
 use tree::Tree;
 
 /// How the keys of pages begin. No namespace has such a name: it is not UTF-8.
@@ -133,18 +133,18 @@ pub fn position_of_pages(value: &[u8]) -> Option<Key> {
 
 /// How the keys of a namespace's pages begin.
 pub(crate) fn pages_of(namespace: &Namespace) -> RecordKey {
-    let name = namespace.configured().as_bytes();
-    let mut prefix = RecordKey::from_slice(&PAGES);
-    prefix.push(u8::try_from(name.len()).expect("names are at most 253 bytes"));
-    prefix.extend_from_slice(name);
-    prefix
+    among_pages(namespace, &[], &[])
 }
 
 pub(crate) fn page_key(namespace: &Namespace, id: &Id, number: u64) -> RecordKey {
-    let mut key = pages_of(namespace);
-    key.extend_from_slice(id);
-    key.extend_from_slice(&number.to_be_bytes());
-    key
+    among_pages(namespace, id, &number.to_be_bytes())
+}
+
+#[inline(always)]
+fn among_pages(namespace: &Namespace, id: &[u8], number: &[u8]) -> RecordKey {
+    let name = namespace.configured().as_bytes();
+    let length = u8::try_from(name.len()).expect("names are at most 253 bytes");
+    key_of(&[&PAGES, &[length], name, id, number])
 }
 
 /// The stored name of the namespace, the id and the number in the key of a page; `None` for any other key.

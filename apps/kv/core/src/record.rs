@@ -13,8 +13,11 @@ pub(crate) const APP_NAME: &str = "kv";
 #[doc(hidden)]
 pub const CLEAR_KEYS_MAX: usize = 1_000;
 
-/// A record key; most keys are short, and so need no allocation.
-pub(crate) type RecordKey = SmallVec<[u8; 64]>;
+/// A key of up to this size needs no allocation.
+const INLINE_BYTES: usize = 64;
+
+/// A record key; most keys are short.
+pub(crate) type RecordKey = SmallVec<[u8; INLINE_BYTES]>;
 
 /// An instant on the wall clock, in milliseconds since the Unix epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -35,14 +38,20 @@ pub struct Found {
 /// namespace has an empty name, so it costs one byte.
 #[doc(hidden)]
 pub fn record_key(namespace: &Namespace, key: &[u8]) -> RecordKey {
-    let name = namespace.stored_name();
-    let mut whole = RecordKey::with_capacity(1 + name.len() + key.len());
-    whole.push(u8::try_from(name.len()).expect("names are at most 253 bytes"));
-    if !name.is_empty() {
-        whole.extend_from_slice(name.as_bytes());
+    let name = namespace.stored_name().as_bytes();
+    key_of(&[&[u8::try_from(name.len()).expect("names are at most 253 bytes")], name, key])
+}
+
+/// Joins the parts of a key. It is inlined, so that a part of a fixed size is copied without a call.
+#[inline(always)]
+pub(crate) fn key_of(parts: &[&[u8]]) -> RecordKey {
+    let (mut key, mut end) = ([0; INLINE_BYTES], 0);
+    for part in parts {
+        let Some(room) = key.get_mut(end..end + part.len()) else { return parts.concat().into() };
+        room.copy_from_slice(part);
+        end += part.len();
     }
-    whole.extend_from_slice(key);
-    whole
+    RecordKey::from_buf_and_len(key, end)
 }
 
 /// Splits a record key into the namespace name and the client's key; `None` if it is not a valid
@@ -53,4 +62,17 @@ pub fn split_record_key(record_key: &[u8]) -> Option<(&str, &[u8])> {
     let (name, key) = rest.split_at_checked(usize::from(*length))?;
     let name = std::str::from_utf8(name).ok()?;
     Some((if name.is_empty() { namespace::DEFAULT } else { name }, key))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_key_of_any_length_is_its_parts_in_order() {
+        for length in 0..2 * INLINE_BYTES {
+            let parts = [&b"ab"[..], &vec![7; length], b"", b"c"];
+            assert_eq!(key_of(&parts)[..], parts.concat());
+        }
+    }
 }
