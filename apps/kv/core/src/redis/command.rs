@@ -116,6 +116,15 @@ impl Words {
     pub(crate) fn run(&self, store: &dyn Store) -> Result<Value, CommandError> {
         let row =
             self.row().ok_or(CommandError::Said("the owner of this key lacks this command"))?;
+        self.run_as(row, store)
+    }
+
+    /// The same, if its command has been looked up.
+    pub(crate) fn run_as(
+        &self,
+        row: &'static Row,
+        store: &dyn Store,
+    ) -> Result<Value, CommandError> {
         let (Handler::Run(run), Some(kind)) = (row.handler, row.kind()) else {
             return Err(CommandError::Syntax);
         };
