@@ -4,6 +4,7 @@
 //! that of its value (LEB128), the key, and the value. In a branch, the value is a [`Child`]. The key is then a lower
 //! bound on the child's keys, and above all keys of the child before. That of the first child is never looked at.
 
+use std::cmp::Ordering;
 use std::ops::Range;
 
 /// A leaf with several entries has at most this size, and this many entries.
@@ -73,8 +74,40 @@ impl Page {
     }
 
     #[inline]
-    pub fn entries(&self) -> impl Iterator<Item = Entry<'_>> {
+    pub fn entries(&self) -> Entries<'_> {
         Entries { rest: self.0.get(1..).unwrap_or_default(), end: self.end() }
+    }
+
+    /// Where `key` belongs in a leaf, and the entry there if it has that key.
+    #[inline(always)]
+    pub fn search(&self, key: &[u8]) -> (usize, Option<Entry<'_>>) {
+        let (mut entries, bound) = (self.entries(), first_word(key));
+        loop {
+            entries.pass_below(bound);
+            let start = self.end() - entries.rest.len();
+            let Some(entry) = entries.next() else { return (start, None) };
+            match entry.key.cmp(key) {
+                Ordering::Less => {}
+                Ordering::Equal => return (start, Some(entry)),
+                Ordering::Greater => return (start, None),
+            }
+        }
+    }
+
+    /// The entry of a branch under which `key` belongs.
+    #[inline(always)]
+    pub fn entry_above(&self, key: &[u8]) -> Option<Entry<'_>> {
+        let (mut entries, bound) = (self.entries(), first_word(key));
+        let mut chosen = entries.rest;
+        entries.next()?;
+        loop {
+            chosen = entries.pass_below(bound).unwrap_or(chosen);
+            let next = entries.rest;
+            if entries.next().is_none_or(|entry| entry.key > key) {
+                return Entries { rest: chosen, ..entries }.next();
+            }
+            chosen = next;
+        }
     }
 
     /// Whether all its bytes are entries, and those of a branch name pages that hold something.
@@ -111,9 +144,11 @@ impl Page {
         let (end, old_size) =
             (span.start + parts.map(<[u8]>::len).iter().sum::<usize>(), self.end());
         let size = old_size - span.end + end;
-        self.0.resize(size.max(old_size), 0);
-        self.0.copy_within(span.end..old_size, end);
-        self.0.truncate(size);
+        if size != old_size {
+            self.0.resize(size.max(old_size), 0);
+            self.0.copy_within(span.end..old_size, end);
+            self.0.truncate(size);
+        }
         parts.iter().fold(span.start, |at, part| {
             self.0[at..at + part.len()].copy_from_slice(part);
             at + part.len()
@@ -176,15 +211,47 @@ impl Page {
 }
 
 /// The entries in the rest of a page, which has `end` bytes in all.
-struct Entries<'p> {
+pub(crate) struct Entries<'p> {
     rest: &'p [u8],
     end: usize,
+}
+
+impl<'p> Entries<'p> {
+    /// Passes the entries whose first eight bytes show that their keys are below any that begins with `bound`. That
+    /// decides most comparisons. After a shorter key come other bytes, which can only make it seem higher.
+    ///
+    /// Returns the bytes from the last of those entries on.
+    #[inline(always)]
+    fn pass_below(&mut self, bound: u64) -> Option<&'p [u8]> {
+        let (bytes, mut last, mut start) = (self.rest, 0, 0);
+        let start_max = bytes.len().checked_sub(10)?;
+        while start <= start_max
+            && let Some(&[key, value, word @ ..]) = bytes[start..].first_chunk::<10>()
+            && key | value < 0x80
+            && u64::from_be_bytes(word) < bound
+            && let end = start + 2 + usize::from(key) + usize::from(value)
+            && end <= bytes.len()
+        {
+            (last, start) = (start, end);
+        }
+        self.rest = &bytes[start..];
+        (start > 0).then(|| &bytes[last..])
+    }
+}
+
+/// The first eight bytes of `key` as a number. A shorter key is filled up with zeros.
+#[inline]
+fn first_word(key: &[u8]) -> u64 {
+    match key.first_chunk() {
+        Some(word) => u64::from_be_bytes(*word),
+        None => key.iter().zip(1..).map(|(byte, count)| u64::from(*byte) << (64 - 8 * count)).sum(),
+    }
 }
 
 impl<'p> Iterator for Entries<'p> {
     type Item = Entry<'p>;
 
-    /// A search decodes dozens of entries, and needs only a part of each.
+    /// Most callers need only a part of each entry.
     #[inline(always)]
     fn next(&mut self) -> Option<Entry<'p>> {
         let (key_bytes, value_bytes, rest) = match *self.rest {
@@ -200,6 +267,7 @@ impl<'p> Iterator for Entries<'p> {
 }
 
 /// The two lengths at the start of `bytes`, and what follows them.
+#[cold]
 #[inline(never)]
 fn long_lengths(mut bytes: &[u8]) -> Option<(usize, usize, &[u8])> {
     let mut length = || {
@@ -246,5 +314,58 @@ impl Child {
 
     fn encode(self) -> [[u8; 8]; 3] {
         [self.number, self.weight.count, self.weight.bytes].map(u64::to_be_bytes)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    /// Keys that often begin alike, and are shorter or longer than eight bytes.
+    fn key() -> impl Strategy<Value = Vec<u8>> {
+        let end = prop::collection::vec(prop::sample::select(&[0, 1, 0xff][..]), 0..5);
+        (prop::sample::select(&[0, 5, 8, 130][..]), end)
+            .prop_map(|(shared, end)| [vec![1; shared], end].concat())
+    }
+
+    /// Pages of which most are in order, and some have a wrong byte or are cut short.
+    fn page() -> impl Strategy<Value = Page> {
+        let entries = prop::collection::btree_map(key(), key(), 0..20);
+        (entries, 1_usize..2_000, any::<u8>(), 1_usize..4_000).prop_map(|(all, at, byte, end)| {
+            let mut page = Page::empty(0);
+            for (key, value) in all {
+                page.replace(page.end()..page.end(), &key, &value);
+            }
+            page.0.get_mut(at).into_iter().for_each(|it| *it = byte);
+            page.0.truncate(end);
+            page
+        })
+    }
+
+    fn config() -> ProptestConfig {
+        let rng_seed = proptest::test_runner::RngSeed::Fixed(7);
+        ProptestConfig { cases: 2_000, rng_seed, ..ProptestConfig::default() }
+    }
+
+    proptest! {
+        #![proptest_config(config())]
+
+        #[test]
+        fn a_search_ends_where_comparing_each_whole_key_would(page in page(), key in key()) {
+            let below = Vec::from_iter(page.entries().take_while(|it| *it.key < *key));
+            let equal = page.entries().nth(below.len()).filter(|it| it.key == key);
+            let (start, found) = page.search(&key);
+            assert_eq!(start, below.last().map_or(1, |it| it.span.end));
+            assert_eq!(found.map(|it| it.span), equal.map(|it| it.span));
+        }
+
+        #[test]
+        fn a_key_belongs_under_the_entry_before_the_first_higher_one(page in page(), key in key()) {
+            let passed = page.entries().skip(1).take_while(|it| *it.key <= *key).count();
+            let wanted = page.entries().nth(passed);
+            assert_eq!(page.entry_above(&key).map(|it| it.span), wanted.map(|it| it.span));
+        }
     }
 }

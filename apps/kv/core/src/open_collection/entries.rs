@@ -12,14 +12,15 @@
 use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
-use smallvec::SmallVec;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::Collection;
 use crate::head::CollectionError;
+use crate::record::RecordKey;
+pub(crate) use crate::record::key_of;
 
 /// The key of an entry.
-pub(crate) type EntryKey = SmallVec<[u8; 64]>;
+pub(crate) type EntryKey = RecordKey;
 
 const SIGN: u64 = 1 << 63;
 
@@ -30,19 +31,13 @@ pub(crate) struct ListMeta {
     pub first: i64,
 }
 
-pub(crate) fn key_of(parts: &[&[u8]]) -> EntryKey {
-    let mut key = EntryKey::new();
-    parts.iter().for_each(|part| key.extend_from_slice(part));
-    key
-}
-
 /// The key at which the members with this hash begin.
 pub(crate) fn hash_key(hash: u32) -> EntryKey {
     key_of(&[b"m", &hash.to_be_bytes()])
 }
 
 pub(crate) fn member_key(member: &[u8]) -> EntryKey {
-    key_of(&[&hash_key(xxh3_64(member) as u32), member])
+    key_of(&[b"m", &(xxh3_64(member) as u32).to_be_bytes(), member])
 }
 
 /// The hash and the member in a [`member_key`].
@@ -101,20 +96,39 @@ impl Collection<'_> {
     }
 
     pub fn score(&mut self, member: &[u8]) -> Result<Option<f64>, CollectionError> {
-        Ok(self.get(&member_key(member))?.as_deref().map(decode_score))
+        Ok(self.find(&member_key(member))?.value().map(decode_score))
     }
 
     pub fn set_score(&mut self, member: &[u8], score: f64) -> Result<(), CollectionError> {
-        if let Some(old) = self.put(&member_key(member), &encode_score(score))? {
-            self.remove(&score_key(decode_score(&old), member))?;
+        self.change_score(member, |_| Ok(Some(score))).map(drop)
+    }
+
+    /// `change` gets the score of `member` if it has one, and returns the new score if there is to be one. Returns
+    /// whether there is.
+    pub fn change_score<E: From<CollectionError>>(
+        &mut self,
+        member: &[u8],
+        change: impl FnOnce(Option<f64>) -> Result<Option<f64>, E>,
+    ) -> Result<bool, E> {
+        let key = member_key(member);
+        let cursor = self.find(&key)?;
+        let old = cursor.value().map(decode_score);
+        let Some(score) = change(old)? else { return Ok(false) };
+        cursor.put(&encode_score(score))?;
+        if let Some(old) = old {
+            self.remove(&score_key(old, member))?;
         }
-        self.put(&score_key(score, member), b"").map(drop)
+        self.put(&score_key(score, member), b"")?;
+        Ok(true)
     }
 
     /// Removes a member of a sorted set. Returns whether it was one.
     pub fn remove_scored(&mut self, member: &[u8]) -> Result<bool, CollectionError> {
-        let Some(score) = self.remove(&member_key(member))? else { return Ok(false) };
-        self.remove(&score_key(decode_score(&score), member)).map(|_| true)
+        let key = member_key(member);
+        let cursor = self.find(&key)?;
+        let Some(score) = cursor.value().map(decode_score) else { return Ok(false) };
+        cursor.remove()?;
+        self.remove(&score_key(score, member)).map(|_| true)
     }
 }
 

@@ -55,10 +55,17 @@ impl Store for KeptOpen<'_, '_, '_, '_> {
         &self,
         all: &mut dyn Iterator<Item = Collection<'_>>,
     ) -> Result<(), CollectionError> {
-        let Collection { key, head, tree, expires, written_in, event, has_moved } =
-            all.next().ok_or(NOT_KEPT)?;
+        self.commit(all.next().ok_or(NOT_KEPT)?)
+    }
+
+    fn commit(&self, collection: Collection<'_>) -> Result<(), CollectionError> {
+        let Collection { key, head, tree, expires, written_in, event, has_moved } = collection;
         let written_in = written_in.or(event.map(|_| self.epoch()));
-        let tree = tree.reading_from(self.store);
+        let mut tree = tree.reading_from(self.store);
+        // Reads that run together load no more from a disk than they would one by one.
+        if event.is_none() {
+            tree.renew_lone_reads();
+        }
         self.kept.replace(Some(Collection {
             key,
             head,

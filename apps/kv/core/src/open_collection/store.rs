@@ -22,6 +22,8 @@ use crate::record::{Expiry, Found, RecordKey};
 
 /// Taking a page apart costs about so many times as much as copying it.
 const PAGE_WORK: u64 = 16;
+/// A page is read with so much room, so that a small entry is added without moving it.
+const SPARE_BYTES: usize = 64;
 
 /// The keys with one hash tag, as a command on collections sees them.
 pub(crate) trait Store {
@@ -84,6 +86,7 @@ pub(crate) struct Written {
     /// `None` deletes the key.
     pub head: Option<Vec<u8>>,
     expires: Option<Expiry>,
+    /// In key order, as a command's writes are kept.
     pub pages: Vec<(RecordKey, Option<Vec<u8>>)>,
 }
 
@@ -145,8 +148,10 @@ impl Written {
             _ => None,
         };
         let pages = pages.into_iter().map(|(number, page)| (number, page.map(Page::into_bytes)));
-        let keyed = |(number, page)| Some((page_key(namespace, &id?, number), page));
-        let pages = anchor.into_iter().chain(pages).filter_map(keyed).collect();
+        let pages = id.map_or_else(Vec::new, |id| {
+            let keyed = |(number, page)| (page_key(namespace, &id, number), page);
+            anchor.into_iter().chain(pages).map(keyed).collect()
+        });
         (head.revision, head.pages) =
             (stamp.0, id.filter(|_| has_pages).map(|id| (id, next_number)));
         Some(Self { key, event, head: (!is_gone).then(|| head.write(&root)), expires, pages })
@@ -175,6 +180,11 @@ impl Store for Lent<'_, '_, '_> {
         Ok(self.empty(key, kind, self.find(key)?.as_ref()))
     }
 
+    fn commit(&self, collection: Collection<'_>) -> Result<(), CollectionError> {
+        // A read commits too, so that it can run together with others.
+        collection.event.map_or(Ok(()), |_| self.commit_all(&mut std::iter::once(collection)))
+    }
+
     fn commit_all(
         &self,
         all: &mut dyn Iterator<Item = Collection<'_>>,
@@ -187,13 +197,11 @@ impl Store for Lent<'_, '_, '_> {
         let pages = all.iter().flat_map(|it| &it.pages).map(|(key, page)| (&key[..], size(page)));
         let mut keys = self.keys.borrow_mut();
         keys.admit_all(heads.chain(pages))?;
-        for Written { key, event, head, expires, mut pages } in all {
-            // A command's writes are kept in key order.
-            pages.sort_unstable_by(|one, other| one.0.cmp(&other.0));
+        for Written { key, event, head, expires, pages } in all {
             for (key, page) in pages {
                 match page {
-                    Some(page) => keys.records.put(key, page),
-                    None => _ = keys.records.delete(key),
+                    Some(page) => keys.records.put(&key, page),
+                    None => _ = keys.records.delete(&key),
                 }
             }
             keys.write_head(event, &key, head.map(Bytes::from), expires);
@@ -219,7 +227,9 @@ impl Source for Lent<'_, '_, '_> {
         let mut keys = self.keys.borrow_mut();
         let (namespace, key) = (keys.namespace, page_key(keys.namespace, id, number));
         keys.records.prefetch(&key, others.map(|number| page_key(namespace, id, number)));
-        let page = keys.records.get(key)?.to_vec();
+        let stored = keys.records.get(&key)?;
+        let mut page = Vec::with_capacity(stored.len() + SPARE_BYTES);
+        page.extend_from_slice(stored);
         keys.work_bytes += page.len() as u64 * PAGE_WORK;
         Some(page)
     }

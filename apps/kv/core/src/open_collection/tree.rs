@@ -6,17 +6,19 @@
 //! A new proposer may run a command on pages of different ages, before it learns that and runs it again. So
 //! anything inconsistent is an error here, and never a panic.
 
+mod cursor;
 mod descent;
 mod prefetch;
 
-use std::collections::BTreeMap;
 use std::ops::{ControlFlow, Range};
+
+use ahash::{AHashMap, RandomState};
 
 use crate::head::CollectionError;
 use crate::head::CollectionError::Damaged;
 use crate::head::Id;
 use crate::head::page::{LEAF_BYTES_MAX, Page, Weight};
-use descent::Spot;
+use cursor::Cursor;
 
 /// An evicted page is loaded with its siblings up to this size. In a larger tree, the first way down is loaded alone.
 pub(crate) const PREFETCHED_BYTES_MAX: u64 = 64 << 10;
@@ -56,16 +58,23 @@ pub(crate) struct Tree<'s> {
 
 /// The pages below a root, as one command sees them.
 struct Pages<'s> {
-    source: &'s dyn Source,
-    id: Id,
+    reader: Reader<'s>,
     /// Each with whether it has changed.
-    held: BTreeMap<u64, (Page, bool)>,
+    held: AHashMap<u64, (Page, bool)>,
     /// Stored pages that are no longer needed.
     freed: Vec<u64>,
     /// The numbers that this command has given out.
     new: Range<u64>,
+}
+
+/// Reads the stored pages of a tree.
+struct Reader<'s> {
+    source: &'s dyn Source,
+    id: Id,
     /// How many more pages are read without their siblings. One way down needs none of those.
     lone_reads: u8,
+    /// What a command begins with.
+    lone_reads_max: u8,
     /// How many pages this command has read.
     reads: u32,
 }
@@ -73,7 +82,7 @@ struct Pages<'s> {
 /// What a command has done to a tree.
 pub(crate) struct Writes {
     pub root: Page,
-    /// `None` deletes a page.
+    /// In the order of their numbers. `None` deletes a page.
     pub pages: Vec<(u64, Option<Page>)>,
     pub next_number: u64,
 }
@@ -101,21 +110,25 @@ impl<'s> Tree<'s> {
         let Weight { count, bytes } = root.weight();
         let lone_reads = if bytes <= PREFETCHED_BYTES_MAX { 0 } else { root.height() };
         let pages = Pages {
-            source,
-            id,
-            held: BTreeMap::new(),
+            reader: Reader { source, id, lone_reads, lone_reads_max: lone_reads, reads: 0 },
+            held: AHashMap::with_hasher(RandomState::with_seeds(1, 2, 3, 4)),
             freed: Vec::new(),
             new: next..next,
-            lone_reads,
-            reads: 0,
         };
         Self { len: count, root, pages }
     }
 
     /// The same tree, reading from `source`, which must have the same pages.
     pub(crate) fn reading_from(self, source: &dyn Source) -> Tree<'_> {
-        let Self { root, len, pages: Pages { id, held, freed, new, lone_reads, reads, .. } } = self;
-        Tree { root, len, pages: Pages { source, id, held, freed, new, lone_reads, reads } }
+        let Self { root, len, pages: Pages { reader, held, freed, new } } = self;
+        let Reader { id, lone_reads, lone_reads_max, reads, .. } = reader;
+        let reader = Reader { source, id, lone_reads, lone_reads_max, reads };
+        Tree { root, len, pages: Pages { reader, held, freed, new } }
+    }
+
+    /// Lets the next way down load its pages without their siblings, as the first does.
+    pub(crate) fn renew_lone_reads(&mut self) {
+        self.pages.reader.lone_reads = self.pages.reader.lone_reads_max;
     }
 
     pub fn len(&self) -> u64 {
@@ -124,12 +137,18 @@ impl<'s> Tree<'s> {
 
     /// How many pages this command has read.
     pub fn reads(&self) -> u32 {
-        self.pages.reads
+        self.pages.reader.reads
+    }
+
+    /// The place of `key`, at which its entry is read, written or removed.
+    #[inline(always)]
+    pub fn find<'t>(&'t mut self, key: &'t [u8]) -> Result<Cursor<'t, 's>> {
+        Cursor::new(self, At::Key(key))
     }
 
     /// The number of entries with lower keys.
     pub fn rank(&mut self, key: &[u8]) -> Result<u64> {
-        self.pages.look(&self.root, At::Key(key), &mut |_| {})
+        Ok(self.find(key)?.rank())
     }
 
     /// The ranks of the keys that begin with `prefix`, which has a byte below 255.
@@ -143,15 +162,11 @@ impl<'s> Tree<'s> {
     }
 
     pub fn get(&mut self, key: &[u8]) -> Result<Option<Vec<u8>>> {
-        let mut found = None;
-        self.pages.look(&self.root, At::Key(key), &mut |value| found = Some(value.to_vec()))?;
-        Ok(found)
+        Ok(self.find(key)?.value().map(<[u8]>::to_vec))
     }
 
     pub fn contains(&mut self, key: &[u8]) -> Result<bool> {
-        let mut is_there = false;
-        self.pages.look(&self.root, At::Key(key), &mut |_| is_there = true)?;
-        Ok(is_there)
+        Ok(self.find(key)?.value().is_some())
     }
 
     /// The entry of this rank, which must exist.
@@ -177,13 +192,13 @@ impl<'s> Tree<'s> {
 
     /// Checks that a command may collect so many bytes.
     pub fn check_read(&self, bytes: u64) -> Result<()> {
-        let bytes_max = self.pages.source.read_bytes_max();
+        let bytes_max = self.pages.reader.source.read_bytes_max();
         if bytes > bytes_max { Err(CollectionError::ReadsTooMuch(bytes_max)) } else { Ok(()) }
     }
 
     /// The first of these ranks, up to the one at which they have a quarter of what a command may collect.
     pub fn fitting(&mut self, ranks: Range<u64>) -> Result<Range<u64>> {
-        let (mut room, mut end) = (self.pages.source.read_bytes_max() / 4, ranks.start);
+        let (mut room, mut end) = (self.pages.reader.source.read_bytes_max() / 4, ranks.start);
         self.walk(ranks.clone(), false, |key, value| {
             (room, end) = (room.saturating_sub(size(key, value)), end + 1);
             if room == 0 { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
@@ -193,7 +208,7 @@ impl<'s> Tree<'s> {
 
     /// The entries of those of these ranks that exist.
     pub fn entries(&mut self, ranks: Range<u64>) -> Result<Vec<Entry>> {
-        let (bytes_max, mut bytes) = (self.pages.source.read_bytes_max(), 0);
+        let (bytes_max, mut bytes) = (self.pages.reader.source.read_bytes_max(), 0);
         let mut entries = Vec::new();
         self.walk(ranks, false, |key, value| {
             bytes += size(key, value);
@@ -210,32 +225,30 @@ impl<'s> Tree<'s> {
         is_backwards: bool,
         mut visit: impl FnMut(&[u8], &[u8]) -> ControlFlow<()>,
     ) -> Result<()> {
-        match self.pages.source.has_evicted() {
+        match self.pages.reader.source.has_evicted() {
             true => self.walk_prefetching(ranks, is_backwards, &mut visit),
             false => self.pages.walk(&self.root, ranks, is_backwards, &mut visit).map(drop),
         }
     }
 
-    /// Writes an entry, and returns the value that it replaces.
-    pub fn put(&mut self, key: &[u8], value: &[u8]) -> Result<Option<Vec<u8>>> {
-        self.write(At::Key(key), Write { key, value, replaces: true })
+    /// Writes an entry. Returns whether its key is new.
+    pub fn put(&mut self, key: &[u8], value: &[u8]) -> Result<bool> {
+        self.find(key)?.put(value)
     }
 
     /// Adds an entry without a key, so that it has this rank.
     pub fn insert_at(&mut self, rank: u64, value: &[u8]) -> Result<()> {
-        self.write(At::Rank(rank), Write { key: &[], value, replaces: false }).map(drop)
+        Cursor::new(self, At::Rank(rank))?.insert(value)
     }
 
     /// Replaces an entry without a key.
     pub fn set_at(&mut self, rank: u64, value: &[u8]) -> Result<()> {
-        self.write(At::Rank(rank), Write { key: &[], value, replaces: true }).map(drop)
+        Cursor::new(self, At::Rank(rank))?.put(value).map(drop)
     }
 
-    /// Removes an entry, and returns its value.
-    pub fn remove(&mut self, key: &[u8]) -> Result<Option<Vec<u8>>> {
-        let Some((value, _)) = self.pages.remove_key(&mut self.root, key)? else { return Ok(None) };
-        self.len = self.len.saturating_sub(1);
-        self.lower_root().map(|()| Some(value))
+    /// Removes an entry. Returns whether there was one.
+    pub fn remove(&mut self, key: &[u8]) -> Result<bool> {
+        self.find(key)?.remove()
     }
 
     /// Removes the entries of these ranks. A leaf that goes as a whole is not read, and nor are most branches of a large range.
@@ -246,6 +259,14 @@ impl<'s> Tree<'s> {
         self.pages.remove(&mut self.root, ranks)?;
         self.len = self.root.weight().count;
         self.lower_root()
+    }
+
+    /// Makes the root the only child of a new one.
+    fn raise_root(&mut self) -> Result<()> {
+        let above = Page::empty(self.root.height().checked_add(1).ok_or(Damaged)?);
+        let child = self.pages.add(std::mem::replace(&mut self.root, above));
+        self.root.insert_child(1, b"", child);
+        Ok(())
     }
 
     /// Replaces a root that has one child by that child, and one that has none by an empty leaf.
@@ -286,30 +307,22 @@ impl<'s> Tree<'s> {
 
     pub(crate) fn into_writes(self) -> Writes {
         let Pages { held, freed, new, .. } = self.pages;
-        let changed = held.into_iter().filter(|(_, (_, has_changed))| *has_changed);
-        let changed = changed.map(|(number, (page, _))| (number, Some(page)));
-        let pages = changed.chain(freed.into_iter().map(|number| (number, None))).collect();
+        let mut pages = Vec::new();
+        for (number, (page, has_changed)) in held {
+            if has_changed {
+                pages.push((number, Some(page)));
+            }
+        }
+        pages.extend(freed.into_iter().map(|number| (number, None)));
+        pages.sort_unstable_by_key(|(number, page)| (*number, page.is_none()));
         Writes { root: self.root, pages, next_number: new.end }
     }
+}
 
-    fn write(&mut self, at: At<'_>, write: Write<'_>) -> Result<Option<Vec<u8>>> {
-        if self.root.is_full(self.len, write.bytes()) && !self.replaces_in_place(at, write) {
-            let above = Page::empty(self.root.height().checked_add(1).ok_or(Damaged)?);
-            let child = self.pages.add(std::mem::replace(&mut self.root, above));
-            self.root.insert_child(1, b"", child);
-        }
-        let old = self.pages.write(&mut self.root, at, write)?.old;
-        self.len += u64::from(old.is_none());
-        Ok(old)
-    }
-
-    /// Whether the root is a leaf that need not be split for this write, as it has the entry already.
-    fn replaces_in_place(&self, at: At<'_>, write: Write<'_>) -> bool {
-        let old_bytes = || Spot::find(&self.root, at).span.len();
-        self.root.height() == 0
-            && write.replaces
-            && old_bytes() > 0
-            && (self.len == 1 || self.root.end() - old_bytes() + write.bytes() <= LEAF_BYTES_MAX)
+impl Write<'_> {
+    /// About the size of the entry.
+    fn bytes(self) -> usize {
+        self.key.len() + self.value.len() + 4
     }
 }
 

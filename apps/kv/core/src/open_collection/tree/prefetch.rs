@@ -22,7 +22,7 @@ enum Needed<'k> {
 impl Tree<'_> {
     /// Says that the command will look for these keys.
     pub fn prefetch(&mut self, keys: impl ExactSizeIterator<Item: AsRef<[u8]>>) -> Result<()> {
-        if keys.len() < 2 || !self.pages.source.has_evicted() {
+        if keys.len() < 2 || !self.pages.reader.source.has_evicted() {
             return Ok(());
         }
         let keys: Vec<_> = keys.collect();
@@ -64,7 +64,7 @@ impl Tree<'_> {
             }
             numbers.sort_unstable();
             numbers.dedup();
-            self.pages.source.prefetch(&self.pages.id, &numbers);
+            self.pages.reader.source.prefetch(&self.pages.reader.id, &numbers);
         }
         Ok(())
     }
@@ -80,7 +80,7 @@ impl Pages<'_> {
         numbers: &mut Vec<u64>,
     ) -> Result<()> {
         let ways = match needed {
-            Needed::Key(key) => vec![(Way::find(branch, At::Key(key))?.child, needed)],
+            Needed::Key(key) => vec![(Way::find(branch, &mut At::Key(key))?.child, needed)],
             Needed::Ranks(ranks) => overlaps(branch, ranks)
                 .into_iter()
                 .map(|(child, ranks, _)| (child, Needed::Ranks(ranks)))

@@ -1,5 +1,5 @@
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
 
@@ -115,7 +115,7 @@ proptest! {
                 let rank = model.range(..key.clone()).count() as u64;
                 assert_eq!((tree.rank(&key), tree.get(&key)), (Ok(rank), Ok(model.get(&key).cloned())));
                 match choice {
-                    0..4 => assert_eq!(tree.remove(&key), Ok(model.remove(&key))),
+                    0..4 => assert_eq!(tree.remove(&key), Ok(model.remove(&key).is_some())),
                     4 if other % 8 == 0 => {
                         let ranks = rank..rank + u64::from(other % 100);
                         tree.remove_ranks(ranks.clone()).unwrap();
@@ -124,7 +124,9 @@ proptest! {
                     }
                     _ => {
                         let value = vec![other as u8; size];
-                        assert_eq!(tree.put(&key, &value), Ok(model.insert(key, value)));
+                        let cursor = tree.find(&key).unwrap();
+                        let (old, is_new) = (cursor.value().map(<[u8]>::to_vec), cursor.put(&value));
+                        assert_eq!((is_new, old), (Ok(!model.contains_key(&key)), model.insert(key, value)));
                     }
                 }
                 assert_eq!(tree.len(), model.len() as u64);
@@ -228,7 +230,7 @@ fn a_tree_that_is_emptied_by_keys_leaves_no_page_behind() {
     let mut disk = Disk::default();
     disk.run(|tree| (0..9).for_each(|key| _ = tree.put(&[key], &[7; 700]).unwrap()));
     for key in 0..9 {
-        disk.run(|tree| assert!(tree.remove(&[key]).unwrap().is_some()));
+        disk.run(|tree| assert!(tree.remove(&[key]).unwrap()));
         disk.check_all();
     }
     assert_eq!((disk.root, disk.pages.len()), (vec![0], 0));
@@ -238,7 +240,7 @@ fn a_tree_that_is_emptied_by_keys_leaves_no_page_behind() {
 fn removing_a_key_that_is_not_there_writes_no_page() {
     let mut disk = Disk::default();
     disk.run(|tree| (0..9).for_each(|key| _ = tree.put(&[key], &[7; 700]).unwrap()));
-    let (_, bytes) = disk.run(|tree| assert_eq!(tree.remove(&[4, 0]), Ok(None)));
+    let (_, bytes) = disk.run(|tree| assert_eq!(tree.remove(&[4, 0]), Ok(false)));
     assert_eq!(bytes, disk.root.len());
 }
 
@@ -282,4 +284,25 @@ fn a_command_that_needs_many_evicted_pages_starts_again_only_a_few_times() {
         keys.iter().step_by(100).for_each(|key| assert_eq!(tree.contains(key), Ok(true)));
     });
     assert!(loads < 5 && pages < 500, "{loads} loads of {pages} pages");
+}
+
+#[test]
+fn with_its_lone_reads_renewed_each_look_up_loads_only_its_own_way_down() {
+    let (mut disk, keys) = (Disk::default(), Vec::from_iter((0..2_000_u32).map(u32::to_be_bytes)));
+    disk.run(|tree| keys.iter().for_each(|key| _ = tree.put(key, &[0; 900]).unwrap()));
+    disk.evicted.replace(disk.pages.keys().copied().collect());
+    let mut tree = disk.tree();
+    for key in keys.iter().step_by(200) {
+        assert_eq!(tree.contains(key), Ok(true));
+        tree.renew_lone_reads();
+    }
+    assert_eq!(disk.pages.len() - disk.evicted.borrow().len(), tree.reads() as usize);
+}
+
+#[test]
+fn a_new_page_with_the_number_of_one_on_its_way_is_an_error() {
+    let mut disk = Disk::default();
+    disk.run(|tree| (0..9).for_each(|rank| tree.insert_at(rank, &[7; 1_500]).unwrap()));
+    disk.next_number -= 1;
+    assert_eq!(disk.tree().insert_at(9, &[7; 1_500]), Err(Damaged));
 }

@@ -1,5 +1,7 @@
 //! Hashes.
 
+use bytes::Bytes;
+
 use crate::history::Event;
 use crate::open_collection::entries::member_key;
 use crate::redis::call::{Call, Result};
@@ -13,10 +15,10 @@ pub(in crate::redis) const ROWS: &[Row] = rows! { Hash;
         => Run(|call| call.remove_members(Event::Hdel)), runs_together();
     "hexists" 3 Read First Read "2.0.0" [FAST]
         "Tells whether a hash has a field."
-        => Run(|call| Ok(call.field()?.is_some().into()));
+        => Run(|call| call.field(|_| Value::Integer(1), Value::Integer(0))), runs_together();
     "hget" 3 Read First Read "2.0.0" [FAST]
         "Reads a field of a hash."
-        => Run(|call| Ok(call.field()?.into()));
+        => Run(|call| call.field(|value| Bytes::copy_from_slice(value).into(), Value::Null)), runs_together();
     "hgetall" 2 Read First Read "2.0.0" []
         "Reads a whole hash."
         => Run(|call| call.all_fields());
@@ -52,7 +54,7 @@ pub(in crate::redis) const ROWS: &[Row] = rows! { Hash;
         => Run(|call| call.set_fields(Overwrite::No));
     "hstrlen" 3 Read First Read "3.2.0" [FAST]
         "Returns the length of a field's value."
-        => Run(|call| Ok(Value::count(call.field()?.unwrap_or_default().len())));
+        => Run(|call| call.field(|value| Value::count(value.len()), Value::Integer(0))), runs_together();
     "hvals" 2 Read First Read "2.0.0" []
         "Lists the values of a hash."
         => Run(|call| Ok(call.all_members()?.into_iter().map(|(_, value)| value).collect()));
@@ -66,9 +68,11 @@ enum Overwrite {
 }
 
 impl Call<'_> {
-    /// The value of the field that the command names.
-    fn field(self) -> Result<Option<Vec<u8>>> {
-        Ok(self.open(1)?.get(&member_key(&self.words[2]))?)
+    /// Replies with what `show` makes of the value of the field that the command names.
+    fn field(self, show: fn(&[u8]) -> Value, if_missing: Value) -> Result {
+        let mut hash = self.open(1)?;
+        let reply = hash.find(&member_key(&self.words[2]))?.value().map(show);
+        self.finish(hash, reply.unwrap_or(if_missing))
     }
 
     fn all_fields(self) -> Result {
@@ -102,8 +106,9 @@ impl Call<'_> {
         hash.prefetch(pairs.iter().map(|[field, _]| member_key(field)))?;
         for [field, value] in pairs {
             let key = member_key(field);
-            if overwrite == Overwrite::Yes || !hash.contains(&key)? {
-                added += u64::from(hash.put(&key, value)?.is_none());
+            let cursor = hash.find(&key)?;
+            if overwrite == Overwrite::Yes || cursor.value().is_none() {
+                added += u64::from(cursor.put(value)?);
                 hash.note(Event::Hset);
             }
         }
@@ -117,8 +122,9 @@ impl Call<'_> {
         change: impl FnOnce(&[u8]) -> Result<(String, Value)>,
     ) -> Result {
         let (mut hash, key) = (self.open(1)?, member_key(&self.words[2]));
-        let (value, reply) = change(hash.get(&key)?.as_deref().unwrap_or(b"0"))?;
-        hash.put(&key, value.as_bytes())?;
+        let cursor = hash.find(&key)?;
+        let (value, reply) = change(cursor.value().unwrap_or(b"0"))?;
+        cursor.put(value.as_bytes())?;
         hash.note(event);
         self.finish(hash, reply)
     }

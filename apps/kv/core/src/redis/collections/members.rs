@@ -59,7 +59,7 @@ impl Call<'_> {
         for member in &self.words[2..] {
             removed += u64::from(match self.kind {
                 Kind::SortedSet => collection.remove_scored(member)?,
-                _ => collection.remove(&member_key(member))?.is_some(),
+                _ => collection.remove(&member_key(member))?,
             });
         }
         if removed > 0 {

@@ -119,7 +119,7 @@ impl<'s> Call<'s> {
         };
         let mut count = 0_u64;
         for id in self.ids(3, true)? {
-            count += u64::from(stream.remove(&id.key(&group.pending()))?.is_some());
+            count += u64::from(stream.remove(&id.key(&group.pending()))?);
         }
         if count > 0 {
             stream.note(Event::Pending);
@@ -368,7 +368,7 @@ impl<'s> Delivery<'s> {
     /// An entry that was deleted is no longer pending after this.
     fn fields_unless_deleted(&mut self, id: Id) -> Result<Option<Vec<u8>>> {
         let fields = self.fields(id)?;
-        if fields.is_none() && self.stream.remove(&id.key(&self.group.pending()))?.is_some() {
+        if fields.is_none() && self.stream.remove(&id.key(&self.group.pending()))? {
             self.stream.note(Event::Pending);
         }
         Ok(fields)

@@ -44,7 +44,7 @@ impl Call<'_> {
         let (mut set, mut added) = (self.open(1)?, 0_u64);
         set.prefetch(self.words[2..].iter().map(|it| member_key(it)))?;
         for member in &self.words[2..] {
-            added += u64::from(set.put(&member_key(member), b"")?.is_none());
+            added += u64::from(set.put(&member_key(member), b"")?);
         }
         if added > 0 {
             set.note(Event::Sadd);
@@ -76,11 +76,11 @@ impl Call<'_> {
             return Ok(source.contains(&key)?.into());
         }
         let mut target = self.open(2)?;
-        if source.remove(&key)?.is_none() {
+        if !source.remove(&key)? {
             return Ok(false.into());
         }
         source.note(Event::Srem);
-        if target.put(&key, b"")?.is_none() {
+        if target.put(&key, b"")? {
             target.note(Event::Sadd);
         }
         self.store.commit_all(&mut [source, target].into_iter())?;

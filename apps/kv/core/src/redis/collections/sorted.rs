@@ -121,18 +121,19 @@ impl Call<'_> {
         set.prefetch(pairs.iter().zip(&scores).map(|([_, it], score)| score_key(*score, it)))?;
         let (mut count, mut last) = (0_u64, None);
         for ([_, member], given) in pairs.iter().zip(scores) {
-            let old = set.score(member)?;
-            let score = old.filter(|_| adds).map_or(given, |old| old + given) + 0.0;
-            if score.is_nan() && !nx {
-                return Err(CommandError::Said("resulting score is not a number (NaN)"));
-            }
-            if old.map_or(xx, |old| nx || gt && score <= old || lt && score >= old) {
-                continue;
-            }
-            last = Some(score);
-            if old != last {
-                count += u64::from(old.is_none() || counts_changes);
-                set.set_score(member, score)?;
+            let change = |old: Option<f64>| {
+                let score = old.filter(|_| adds).map_or(given, |old| old + given) + 0.0;
+                if score.is_nan() && !nx {
+                    return Err(CommandError::Said("resulting score is not a number (NaN)"));
+                }
+                if old.map_or(xx, |old| nx || gt && score <= old || lt && score >= old) {
+                    return Ok(None);
+                }
+                last = Some(score);
+                count += u64::from(old.is_none() || counts_changes && old != last);
+                Ok(last.filter(|_| old != last))
+            };
+            if set.change_score(member, change)? {
                 set.note(if adds { Event::Zincr } else { Event::Zadd });
             }
         }

@@ -201,7 +201,7 @@ impl Call<'_> {
         let mut stream = self.open(1)?;
         let (mut meta, mut count): (Meta, u64) = (stream.meta()?, 0);
         for id in self.ids(2, stream.exists())? {
-            if stream.remove(&entry_key(id))?.is_some() {
+            if stream.remove(&entry_key(id))? {
                 (meta.deleted, count) = (meta.deleted.max(id), count + 1);
                 stream.set_meta(&meta);
                 stream.note(Event::Xdel);
