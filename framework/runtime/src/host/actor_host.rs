@@ -9,13 +9,14 @@
 //! state is then unknown.
 
 pub mod stall;
+mod turns;
 
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
-use actix::fut::{self, ActorFutureExt, WrapFuture};
-use actix::{AsyncContext, Context, Handler, Message, SpawnHandle};
+use actix::fut::WrapFuture;
+use actix::{AsyncContext, Context, Handler, Message};
 use futures::channel::oneshot;
 use peer_ring_core::actor::{Actor, Instant, Now, Outbox};
 use peer_ring_core::panic::text_of;
@@ -23,6 +24,7 @@ use peer_ring_core::panic::text_of;
 use crate::clock::NodeClock;
 use crate::flight::TurnObserver;
 use crate::node::stop::{NodeFailure, Stopper};
+use turns::Turns;
 
 /// How long an actor may work before it yields. Links and client connections run on the same
 /// thread, and a mailbox that is never empty would keep them from sending the actor's output.
@@ -75,7 +77,8 @@ pub struct ActorHost<A: Actor, P: NodePort<A>> {
     mailbox: usize,
     out: Outbox<A::Out>,
     echo: Outbox<A::In>,
-    timer: Option<(Instant, SpawnHandle)>,
+    /// The earliest deadline since the timer last fired, also by the timer's clock.
+    timer: Option<(Instant, tokio::time::Instant)>,
     /// When the turn in progress began.
     turn_since: Option<Instant>,
     witness: Option<Box<dyn TurnObserver<A>>>,
@@ -150,11 +153,7 @@ where
         take: impl FnOnce(&mut Self, &mut Context<Self>, Now),
     ) {
         let now = self.clock.now();
-        let since = *self.turn_since.get_or_insert_with(|| {
-            // A context polls its futures once its mailbox is empty.
-            ctx.spawn(fut::ready(()).map(|(), host: &mut Self, ctx| host.end_turn(ctx)));
-            now.tick
-        });
+        let since = *self.turn_since.get_or_insert(now.tick);
         take(self, ctx, now);
         if now.tick.since(since) >= WORK_MAX {
             self.end_turn(ctx);
@@ -176,31 +175,20 @@ where
 
     /// Wakes the actor if its deadline has passed, and sets the timer for the next deadline.
     fn finish(&mut self, ctx: &mut Context<Self>, now: Now) {
-        if self.actor.deadline().is_some_and(|at| at <= now.tick) {
+        let mut deadline = self.actor.deadline();
+        if deadline.is_some_and(|at| at <= now.tick) {
             self.begin(now, None);
             let woken = catch_unwind(AssertUnwindSafe(|| self.actor.wake(now, &mut self.out)));
             self.end(now, woken.is_err());
             self.perform(now);
             self.check(ctx, woken, "waking");
             self.drain_echo(ctx, now);
+            deadline = self.actor.deadline();
         }
         self.port.look(&self.actor);
-        let Some(at) = self.actor.deadline() else {
-            return;
-        };
-        if self.timer.is_some_and(|(armed, _)| armed <= at) {
-            return;
+        if let Some(at) = deadline.filter(|at| self.timer.is_none_or(|(armed, _)| *at < armed)) {
+            self.timer = Some((at, tokio::time::Instant::now() + at.since(now.tick)));
         }
-        if let Some((_, handle)) = self.timer.take() {
-            ctx.cancel_future(handle);
-        }
-        let handle = ctx.run_later(at.since(now.tick), |host, ctx| {
-            host.timer = None;
-            host.end_turn(ctx);
-            let now = host.clock.now();
-            host.finish(ctx, now);
-        });
-        self.timer = Some((at, handle));
     }
 
     fn step(&mut self, ctx: &mut Context<Self>, now: Now, input: A::In) {
@@ -278,6 +266,7 @@ where
 
     fn started(&mut self, ctx: &mut Self::Context) {
         ctx.set_mailbox_capacity(self.mailbox);
+        ctx.spawn(Turns::new());
         let now = self.clock.now();
         self.finish(ctx, now);
     }
