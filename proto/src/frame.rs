@@ -30,7 +30,7 @@ pub(crate) const MESSAGES: u32 = 1;
 /// About what a message of a small command takes.
 const USUAL_MESSAGE_BYTES: usize = 48;
 
-/// The bytes of one frame, as carried by the gRPC stream. They are unchecked until
+/// The bytes of one frame, as a link carries them. They are unchecked until
 /// [`Frame::decode`] validates them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RawFrame(pub Bytes);

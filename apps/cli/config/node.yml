@@ -30,6 +30,9 @@ node:
   weight: null
   # Number of threads, one shard each. 0 means one per core.
   threads: 0
+  # What links to peers travel in. plain: frames directly over TCP or TLS, or gRPC where the peer or a
+  # proxy takes nothing else. grpc: only gRPC, which takes more CPU time.
+  link_carrier: plain
 
 listen:
   # For peers. Other machines cannot reach 127.0.0.1. Use 0.0.0.0 to listen on all addresses.

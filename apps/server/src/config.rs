@@ -37,7 +37,7 @@ pub mod yaml;
 
 use std::net::{Ipv4Addr, SocketAddr};
 
-use peer_ring::LinkSettings;
+use peer_ring::{LinkCarrier, LinkSettings};
 use peer_ring_core::handoff::transfer;
 use peer_ring_core::membership;
 use peer_ring_fronts::FrontSettings;
@@ -118,6 +118,8 @@ pub struct NodeSection {
     pub weight: Option<u32>,
     /// The number of threads, one shard each. 0 means one per core.
     pub threads: u8,
+    /// What its links travel in.
+    pub link_carrier: LinkCarrier,
 }
 
 /// Where a node listens.

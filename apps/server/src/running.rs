@@ -216,7 +216,8 @@ fn launch_node(
 ) -> Result<Node<AnyApp>, CommandFailure> {
     let name = settings.name.clone();
     let builder = server.builder(config).or_exit(Exit::Config)?;
-    let mut builder = builder.config(settings).discovery(source);
+    let mut builder =
+        builder.config(settings).discovery(source).link_carrier(config.node.link_carrier);
     if let Some(when_full) = config.data.when_full {
         builder = builder.when_full(when_full.into());
     }

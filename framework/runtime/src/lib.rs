@@ -74,7 +74,7 @@ pub use data::{DataError, WhenFull};
 pub use flight::FlightSettings;
 pub use handle::Handle;
 pub use host::read_cache::ReadCacheSettings;
-pub use links::Transport;
+pub use links::{LinkCarrier, Transport};
 pub use node::stop::NodeFailure;
 #[doc(hidden)]
 pub use node::{AnyApp, test_node};

@@ -6,7 +6,8 @@
 //! the stream carries messages in both directions, in the newest wire version that both nodes
 //! support. The messages of one actor turn are packed into one frame. A link that cannot send fast
 //! enough packs more into each frame, and rejects messages once its queue is full. A broken link is
-//! reconnected, and the actors are notified of the loss.
+//! reconnected, and the actors are notified of the loss. The frames travel directly over TCP or TLS, or in gRPC
+//! (`carrier.rs`).
 //!
 //! A stream may also be opened only to identify the node at an address. It closes after the
 //! response (`who.rs`).
@@ -16,8 +17,10 @@ pub(crate) mod apps;
 mod ask;
 mod carrier;
 mod dial;
+mod grpc;
 mod joining;
 pub(crate) mod outbound;
+mod plain;
 mod read;
 mod refusals;
 pub(crate) mod table;
@@ -50,7 +53,7 @@ use crate::operating::stats::LinkStats;
 use crate::security::PeerTls;
 
 pub use accept::{Listener, listen};
-pub use carrier::{Carrier, Grpc, Inbound, PeerConnection};
+pub use carrier::{Carrier, Inbound, LinkCarrier, Network, PeerConnection};
 pub use dial::DialError;
 use joining::Contacts;
 pub use outbound::{Frames, Outbound};
@@ -208,7 +211,13 @@ impl Links {
     }
 
     /// Registers an established link, notifies the actors and returns the link's number.
-    fn up(&self, peer: &PeerIdentity, lane: Lane, made: MadeBy, outbound: &Outbound) -> u64 {
+    fn up(
+        &self,
+        peer: &PeerIdentity,
+        lane: Lane,
+        (made, carrier): (MadeBy, LinkCarrier),
+        outbound: &Outbound,
+    ) -> u64 {
         let seat = peer.name.seat();
         let wire = outbound.version();
         lock(&self.0.refusals).linked(seat);
@@ -229,7 +238,7 @@ impl Links {
         // A ring may have arrived since the hello.
         self.close_foreign();
         self.0.changes.send_replace(());
-        tracing::info!(peer = %peer.name, id = %peer.node, ?lane, %wire, "linked");
+        tracing::info!(peer = %peer.name, id = %peer.node, ?lane, %wire, ?carrier, "linked");
         if lane == Lane::Foreground {
             apps::log_differences(&self.identity(), peer);
         }
@@ -242,8 +251,8 @@ impl Links {
         let seat = peer.seat();
         if let LinkEnd::Wire(error) = end {
             tracing::warn!(%peer, %error, "dropping the link: the peer sent invalid data");
-            self.0.frames_damaged.fetch_add(error.is_damage().into(), Ordering::Relaxed);
         }
+        self.0.frames_damaged.fetch_add(end.is_damage().into(), Ordering::Relaxed);
         lock(&self.0.table).leave(seat, lane, number);
         self.0.changes.send_replace(());
         // A sidecar must stop when its cluster has been founded anew.

@@ -1,4 +1,4 @@
-//! Accepting: the gRPC service that peers dial.
+//! Accepting: takes the connections of peers, plain or gRPC, and answers their hellos.
 
 use std::io;
 use std::sync::Arc;
@@ -13,18 +13,19 @@ use peer_ring_proto::hello::{
 use peer_ring_proto::{Frame, RawFrame, WireVersion};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tonic::service::Routes;
 use tonic::transport::Server;
 use tonic::transport::server::Connected;
 use tonic::{Request, Response, Status, Streaming};
 
-use crate::links::carrier::{CONNECTION_WINDOW_BYTES, HTTP2_FRAME_BYTES_MAX, STREAM_WINDOW_BYTES};
+use crate::links::carrier::STREAM_WINDOW_BYTES;
+use crate::links::grpc::{CONNECTION_WINDOW_BYTES, HTTP2_FRAME_BYTES_MAX};
 use crate::links::outbound::spoken;
 use crate::links::read::{LinkEnd, pump};
 use crate::links::table::MadeBy;
 use crate::links::transport::ErasedTransport;
-use crate::links::{Inbound, Links, Outbound};
+use crate::links::{Inbound, LinkCarrier, Links, Outbound, plain};
 use crate::node::stop::ShutdownPhase;
 use crate::security;
 
@@ -33,15 +34,18 @@ const STREAMS_MAX: u32 = 4;
 /// The same where clients share the port.
 const SHARED_STREAMS_MAX: u32 = 1_024;
 
-/// TLS handshakes in progress. Further connections wait in the listener's backlog.
+/// Connections that have yet to finish TLS, or to show their carrier. Further ones wait in the listener's backlog.
 const HANDSHAKES_MAX: usize = 1024;
+
+/// Keeps a deadline within the range of the clock.
+const HANDSHAKE_TIME_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// The delay after a failed accept. The usual cause is the limit on open files.
 const PAUSE: Duration = Duration::from_millis(200);
 
 /// Where the connections of peers come in.
 pub enum Listener {
-    Tcp(std::net::TcpListener),
+    Tcp(std::net::TcpListener, LinkCarrier),
     Transport(Arc<dyn ErasedTransport>),
 }
 
@@ -61,16 +65,42 @@ async fn next<S, F: Future<Output = io::Result<S>>>(accept: impl Fn() -> F) -> S
     }
 }
 
-/// The connection of a peer, if it passes the TLS handshake that this node may require.
-async fn secured(links: Links, connection: TcpStream) -> Option<security::Stream> {
-    // This fails if the connection has already closed.
+/// Serves a plain link, or returns a connection for the gRPC server. Drops one that fails the TLS handshake that this node
+/// may require, or that stays silent while there are no routes for clients.
+async fn sort(
+    links: Links,
+    connection: TcpStream,
+    carrier: LinkCarrier,
+    has_routes: bool,
+) -> Option<security::Stream> {
+    let (settings, takes_plain) = (&links.0.settings, carrier == LinkCarrier::Plain);
+    let deadline = Instant::now() + settings.connect_timeout.min(HANDSHAKE_TIME_MAX);
+    // These fail if the connection has already closed.
     connection.set_nodelay(true).ok()?;
-    match &links.0.tls {
-        Some(tls) => {
-            timeout(links.0.settings.connect_timeout, tls.accept(connection)).await.ok()?
-        }
-        None => Some(connection.into()),
+    let from = connection.peer_addr().ok()?.to_string();
+    let stream = match &links.0.tls {
+        Some(tls) => timeout_at(deadline, tls.accept(connection, takes_plain)).await.ok()??,
+        None => connection.into(),
+    };
+    match timeout_at(deadline, async { takes_plain && is_plain(&stream).await }).await {
+        Ok(true) => {}
+        Ok(false) => return Some(stream),
+        Err(_) => return has_routes.then_some(stream),
     }
+    let greeting = plain::Connection::greet(stream, settings, links.0.limits.frame_bytes_max);
+    let connection = timeout_at(deadline, greeting).await.ok()?.ok()?;
+    let acceptor = Acceptor { links, carrier };
+    connection.serve(|inbound| async move { acceptor.admit(&from, inbound).await });
+    None
+}
+
+/// Whether the other end wants a plain link. It reads nothing.
+async fn is_plain(stream: &security::Stream) -> bool {
+    if stream.is_tls() {
+        return stream.is_for_plain_link();
+    }
+    let mut first = [0];
+    stream.tcp().peek(&mut first).await.is_ok() && plain::PREFACE.starts_with(&first)
 }
 
 /// Accepts peers until the node stops, and serves `routes` beside them.
@@ -83,11 +113,11 @@ pub async fn listen(
     routes: Option<axum::Router>,
 ) -> io::Result<()> {
     match listener {
-        Listener::Tcp(listener) => {
+        Listener::Tcp(listener, carrier) => {
             let accept = async |it: TcpListener| Some((next(|| it.accept()).await.0, it));
-            let securing = links.clone();
+            let (sorting, has_routes) = (links.clone(), routes.is_some());
             let incoming = stream::unfold(TcpListener::from_std(listener)?, accept)
-                .map(move |connection| secured(securing.clone(), connection))
+                .map(move |connection| sort(sorting.clone(), connection, carrier, has_routes))
                 .buffer_unordered(HANDSHAKES_MAX)
                 .filter_map(std::future::ready);
             serve(links, incoming, routes).await
@@ -109,7 +139,7 @@ async fn serve(
     let limits = &links.0.limits;
     let frame_bytes_max = limits.frame_bytes_max;
     let keepalive = links.0.settings.keepalive;
-    let service = PeerServer::new(Acceptor { links })
+    let service = PeerServer::new(Acceptor { links, carrier: LinkCarrier::Grpc })
         .max_decoding_message_size(frame_bytes_max)
         .max_encoding_message_size(frame_bytes_max);
     let server = Server::builder()
@@ -131,6 +161,7 @@ async fn serve(
 
 struct Acceptor {
     links: Links,
+    carrier: LinkCarrier,
 }
 
 #[tonic::async_trait]
@@ -153,7 +184,7 @@ impl Links {
     /// # Errors
     /// The status describes what was wrong with the first frame.
     pub async fn accept(&self, from: &str, inbound: Inbound) -> Result<Inbound, Status> {
-        Acceptor { links: self.clone() }.admit(from, inbound).await
+        Acceptor { links: self.clone(), carrier: LinkCarrier::Grpc }.admit(from, inbound).await
     }
 }
 
@@ -221,7 +252,7 @@ impl Acceptor {
         let (outbound, frames) =
             Outbound::new(welcome, version, &shared.limits, shared.settings.room());
         outbound.speak(protocol);
-        let number = links.up(&peer, lane, MadeBy::Peer, &outbound);
+        let number = links.up(&peer, lane, (MadeBy::Peer, self.carrier), &outbound);
         tokio::spawn(async move {
             let stopped = links.0.stopper.reached(ShutdownPhase::Stopped);
             let end = tokio::select! {

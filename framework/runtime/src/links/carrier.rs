@@ -1,39 +1,54 @@
-//! The carrier: the transport for a link's streams of frames. Production uses gRPC.
+//! The carrier: what a link's frames travel in, and how the dialling node chooses it.
+//!
+//! A link is plain (`plain.rs`) if both ends and all between them allow it. Otherwise it is a gRPC stream (`grpc.rs`).
+//! With TLS, the handshake decides (ALPN). Without, the dialling node sends the plain preface, and connects again for gRPC
+//! if it gets anything else back. Nothing is remembered, so a peer may be upgraded or rolled back between two dials.
 
-use std::future::ready;
+use std::future::pending;
+use std::io::{self, ErrorKind};
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::time::Duration;
 
 use futures::future::BoxFuture;
-use futures::{FutureExt, Stream, StreamExt};
-use hyper_util::rt::TokioIo;
+use futures::{FutureExt, Stream};
 use peer_ring_proto::RawFrame;
-use peer_ring_proto::grpc::PeerClient;
-use tokio::io::{AsyncRead, AsyncWrite};
+use serde::{Deserialize, Serialize};
 use tokio::net::TcpStream;
-use tokio::time::timeout;
-use tonic::transport::{Channel, Endpoint};
-use tonic::{Request, Status};
+use tokio::time::{sleep, timeout};
+use tonic::Status;
 
-use crate::links::outbound::FramesGuard;
+use crate::links::grpc::Grpc;
 use crate::links::transport::ErasedTransport;
-use crate::links::{DialError, Frames, Links};
+use crate::links::{DialError, Frames, Links, plain};
 use crate::security;
 
-/// The windows are large enough that a stream is limited by the CPU, not by round trips within a
-/// site. They are small enough that a small message does not wait long behind earlier chunks.
+/// The window is large enough that a link is limited by the CPU, not by round trips within a
+/// site. It is small enough that a small message does not wait long behind earlier chunks.
 pub(super) const STREAM_WINDOW_BYTES: u32 = 1024 * 1024;
-pub(super) const CONNECTION_WINDOW_BYTES: u32 = 4 * 1024 * 1024;
-/// Each HTTP/2 frame takes a system call to write, and the default is 16 KiB.
-pub(super) const HTTP2_FRAME_BYTES_MAX: u32 = 256 * 1024;
+
+/// An unanswered preface is doubted after this part of the connect timeout, or after [`DOUBT_AFTER_MAX`].
+const DOUBT_AFTER_PARTS: u32 = 8;
+const DOUBT_AFTER_MAX: Duration = Duration::from_millis(500);
+
+/// What the links of a node travel in; see [`Builder::link_carrier`](crate::Builder::link_carrier).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum LinkCarrier {
+    /// Frames directly over TCP or TLS. A link uses gRPC instead if the peer, or a proxy before it, takes nothing else.
+    #[default]
+    Plain,
+    /// Only gRPC, whichever end dials. It takes more CPU time.
+    Grpc,
+}
 
 /// The incoming frames of a link, or the error that ended them.
 pub type Inbound = Pin<Box<dyn Stream<Item = Result<RawFrame, Status>> + Send>>;
 
 /// Connects to peers.
 pub trait Carrier: Send + Sync + 'static {
-    /// Connects to the peer at `address`.
+    /// Connects to the peer at `address`. The caller bounds the wait.
     fn connect<'a>(
         &'a self,
         links: &'a Links,
@@ -41,105 +56,96 @@ pub trait Carrier: Send + Sync + 'static {
     ) -> BoxFuture<'a, Result<Box<dyn PeerConnection>, DialError>>;
 }
 
-/// A connection to a peer on which nothing has been sent yet.
+/// A connection to a peer on which no frame has been sent yet.
 pub trait PeerConnection: Send {
     /// Opens a stream that sends `frames` to the peer, and returns the peer's frames. Dropping the
     /// result or the pending future ends the stream.
     fn open(self: Box<Self>, frames: Frames) -> BoxFuture<'static, Result<Inbound, Status>>;
+
+    /// What its frames travel in, for the log.
+    fn carrier(&self) -> LinkCarrier {
+        LinkCarrier::Grpc
+    }
 }
 
-/// gRPC streams, each on its own connection: of this transport, or else of TCP.
-pub struct Grpc(pub Option<Arc<dyn ErasedTransport>>);
+/// The carrier of a real node.
+pub enum Network {
+    /// TCP, with TLS if the node has it.
+    Tcp(LinkCarrier),
+    /// gRPC over a program's own transport.
+    Transport(Arc<dyn ErasedTransport>),
+}
 
-impl Carrier for Grpc {
+impl Carrier for Network {
     fn connect<'a>(
         &'a self,
         links: &'a Links,
         address: &'a str,
     ) -> BoxFuture<'a, Result<Box<dyn PeerConnection>, DialError>> {
-        self.dial(links, address).boxed()
-    }
-}
-
-impl Grpc {
-    async fn dial(
-        &self,
-        links: &Links,
-        address: &str,
-    ) -> Result<Box<dyn PeerConnection>, DialError> {
-        let settings = &links.0.settings;
-        // The addresses of another transport need not fit into a URL.
-        let host = if self.0.is_some() { "peer" } else { address };
-        let endpoint = Endpoint::from_shared(format!("http://{host}"))
-            .map_err(|source| DialError::Address { address: address.to_owned(), source })?
-            .connect_timeout(settings.connect_timeout)
-            .tcp_nodelay(true)
-            .http2_keep_alive_interval(settings.keepalive)
-            .keep_alive_timeout(settings.keepalive)
-            .keep_alive_while_idle(true)
-            .max_frame_size(HTTP2_FRAME_BYTES_MAX)
-            .initial_stream_window_size(STREAM_WINDOW_BYTES)
-            .initial_connection_window_size(CONNECTION_WINDOW_BYTES);
-        let channel = if let Some(transport) = &self.0 {
-            over(endpoint, transport.connect(address).await.map_err(DialError::Socket)?).await
-        } else if let Some(stream) = secured(links, address).await? {
-            over(endpoint, stream).await
-        } else {
-            endpoint.connect().await
-        };
-        let limits = &links.0.limits;
-        let client = PeerClient::new(channel.map_err(DialError::Connect)?)
-            .max_decoding_message_size(limits.frame_bytes_max)
-            .max_encoding_message_size(limits.frame_bytes_max);
-        Ok(Box::new(client))
-    }
-}
-
-/// A channel over `stream`. A link ends with its connection, so tonic never needs a second one.
-async fn over(
-    endpoint: Endpoint,
-    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
-) -> Result<Channel, tonic::transport::Error> {
-    let mut stream = Some(TokioIo::new(stream));
-    let once = move |_| ready(stream.take().ok_or("the connection has ended"));
-    endpoint.connect_with_connector(tower::service_fn(once)).await
-}
-
-/// A TLS connection to `address`; `None` if the link is to be plain.
-async fn secured(links: &Links, address: &str) -> Result<Option<security::Stream>, DialError> {
-    let Some(tls) = &links.0.tls else { return Ok(None) };
-    let limit = links.0.settings.connect_timeout;
-    let attempt = async {
-        let tcp = TcpStream::connect(address).await.map_err(DialError::Socket)?;
-        tcp.set_nodelay(true).map_err(DialError::Socket)?;
-        Ok(tls.connect(tcp).await?)
-    };
-    timeout(limit, attempt).await.unwrap_or(Err(DialError::TimedOut(limit)))
-}
-
-impl PeerConnection for PeerClient<Channel> {
-    fn open(mut self: Box<Self>, frames: Frames) -> BoxFuture<'static, Result<Inbound, Status>> {
-        let end = frames.end();
-        async move {
-            let inbound = self.link(Request::new(frames)).await?.into_inner().boxed();
-            Ok(OpenedStream { inbound, _end: end }.boxed())
+        match self {
+            Self::Tcp(carrier) => over_tcp(links, address, *carrier).boxed(),
+            Self::Transport(transport) => Grpc::over_transport(links, transport, address).boxed(),
         }
-        .boxed()
     }
 }
 
-/// The incoming half of a stream that this node opened. Dropping it ends the outgoing half too.
-/// Otherwise HTTP/2 would keep the stream open with no reader, and the peer would treat it as a
-/// live link.
-struct OpenedStream {
-    inbound: Inbound,
-    _end: FramesGuard,
+async fn over_tcp(
+    links: &Links,
+    address: &str,
+    carrier: LinkCarrier,
+) -> Result<Box<dyn PeerConnection>, DialError> {
+    let grpc = Grpc::to(links, address)?;
+    if let Some(tls) = &links.0.tls {
+        let tcp = socket(address).await.map_err(DialError::Socket)?;
+        match tls.connect(tcp, carrier == LinkCarrier::Plain).await? {
+            Some(stream) if stream.is_for_plain_link() => {
+                return greet(links, stream).await.map_err(DialError::Socket);
+            }
+            Some(stream) => return grpc.over(stream).await,
+            None => {}
+        }
+    }
+    match carrier {
+        LinkCarrier::Plain => plain_or_grpc(links, address, &grpc).await,
+        LinkCarrier::Grpc => grpc.connect().await,
+    }
 }
 
-impl Stream for OpenedStream {
-    type Item = Result<RawFrame, Status>;
-
-    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        self.inbound.poll_next_unpin(context)
+/// Connects without TLS.
+async fn plain_or_grpc(
+    links: &Links,
+    address: &str,
+    grpc: &Grpc,
+) -> Result<Box<dyn PeerConnection>, DialError> {
+    let plain = async || greet(links, socket(address).await?.into()).await;
+    let doubt_after = (links.0.settings.connect_timeout / DOUBT_AFTER_PARTS).min(DOUBT_AFTER_MAX);
+    // A proxy may swallow the preface. But a peer that is starting or cut off is silent too, and must not be left with
+    // gRPC. So silence counts only once HTTP/2 has been answered.
+    let despite_silence = async {
+        sleep(doubt_after).await;
+        let Some(answered) = grpc.probe().await else { return pending().await };
+        timeout(doubt_after, plain()).await.ok().and_then(Result::ok).unwrap_or(answered)
+    };
+    tokio::select! {
+        biased;
+        outcome = plain() => match outcome {
+            Ok(connection) => Ok(connection),
+            Err(error) if error.kind() == ErrorKind::ConnectionRefused => {
+                Err(DialError::Socket(error))
+            }
+            Err(_) => grpc.connect().await,
+        },
+        connection = despite_silence => Ok(connection),
     }
+}
+
+async fn socket(address: &str) -> io::Result<TcpStream> {
+    let tcp = TcpStream::connect(address).await?;
+    tcp.set_nodelay(true)?;
+    Ok(tcp)
+}
+
+async fn greet(links: &Links, stream: security::Stream) -> io::Result<Box<dyn PeerConnection>> {
+    let (settings, frame_bytes_max) = (&links.0.settings, links.0.limits.frame_bytes_max);
+    Ok(Box::new(plain::Connection::greet(stream, settings, frame_bytes_max).await?))
 }

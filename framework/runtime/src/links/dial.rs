@@ -18,7 +18,7 @@ use tonic::{Code, Status};
 
 use crate::links::read::{LinkEnd, pump};
 use crate::links::table::MadeBy;
-use crate::links::{Inbound, Links, Outbound};
+use crate::links::{Inbound, LinkCarrier, Links, Outbound};
 use crate::lock::lock;
 use crate::node::stop::{NodeFailure, ShutdownPhase};
 use crate::security::TlsProblem;
@@ -40,7 +40,7 @@ pub enum DialError {
     /// The connection attempt failed.
     #[error("cannot connect: {}", innermost(.0))]
     Connect(tonic::transport::Error),
-    /// The connection attempt failed, before TLS began.
+    /// The connection attempt failed, outside gRPC and TLS.
     #[error("cannot connect: {0}")]
     Socket(std::io::Error),
     /// One end does not accept the other's TLS.
@@ -76,6 +76,7 @@ pub(super) struct WelcomedStream {
     pub(super) welcome: Welcome,
     outbound: Outbound,
     inbound: Inbound,
+    carrier: LinkCarrier,
 }
 
 /// Runs `work` until the node stops or `stop` is set.
@@ -182,8 +183,8 @@ impl Links {
 
 /// Runs a link until it breaks or the future is dropped.
 pub(super) async fn run(links: &Links, peer: &NodeName, lane: Lane, made: WelcomedStream) {
-    let WelcomedStream { welcome, outbound, mut inbound } = made;
-    let number = links.up(&welcome.identity, lane, MadeBy::Us, &outbound);
+    let WelcomedStream { welcome, outbound, mut inbound, carrier } = made;
+    let number = links.up(&welcome.identity, lane, (MadeBy::Us, carrier), &outbound);
     let version = outbound.version();
     let mut link = LinkGuard { links, peer, lane, number, outbound, end: LinkEnd::GivenUp };
     link.end = pump(links, peer.seat(), version, &mut inbound).await;
@@ -283,12 +284,13 @@ pub(super) async fn greet(
     let connection = links.0.carrier.connect(links, address).await?;
     let (outbound, frames) =
         Outbound::new(Frame::Hello(hello), settings.wire_max, limits, settings.room());
+    let carrier = connection.carrier();
     let mut inbound = connection.open(frames).await?;
     let Some(raw) = inbound.next().await.transpose()? else {
         return Err(DialError::Odd("nothing".to_owned()));
     };
     match Frame::decode_first(raw, limits) {
-        Ok(Frame::Welcome(welcome)) => Ok(WelcomedStream { welcome, outbound, inbound }),
+        Ok(Frame::Welcome(welcome)) => Ok(WelcomedStream { welcome, outbound, inbound, carrier }),
         Ok(Frame::Goodbye(goodbye)) => Err(DialError::Refused(goodbye)),
         Ok(_) => Err(DialError::Odd("another frame".to_owned())),
         Err(error) => Err(DialError::Odd(error.to_string())),

@@ -8,12 +8,13 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 
-use futures::Stream;
+use futures::{Stream, StreamExt};
 use peer_ring_core::failure::Failure;
 use peer_ring_core::peer::{Body, Message, Refusal, Response};
 use peer_ring_core::ring::LOG_WIRE_MIN;
 use peer_ring_proto::{Frame, PackError, Packer, QueueLimits, RawFrame, WireLimits, WireVersion};
 
+use crate::links::Inbound;
 use crate::lock::lock;
 
 /// The first protocol whose nodes read by [`for_stored_keys`].
@@ -178,6 +179,18 @@ impl Frames {
 /// Ends a link's frames when it is dropped.
 pub struct FramesGuard(Outbound);
 
+impl FramesGuard {
+    /// Makes the frames end when `inbound` is dropped. Otherwise the stream would stay open with no reader, and the peer
+    /// would treat it as a live link.
+    pub(super) fn tied_to(self, mut inbound: Inbound) -> Inbound {
+        let poll = move |context: &mut Context<'_>| {
+            let _end = &self;
+            inbound.poll_next_unpin(context)
+        };
+        futures::stream::poll_fn(poll).boxed()
+    }
+}
+
 impl Drop for FramesGuard {
     fn drop(&mut self) {
         self.0.close();
@@ -198,7 +211,9 @@ impl Stream for Frames {
         if queue.is_closed {
             return Poll::Ready(None);
         }
-        queue.waker = Some(context.waker().clone());
+        if !queue.waker.as_ref().is_some_and(|waker| waker.will_wake(context.waker())) {
+            queue.waker = Some(context.waker().clone());
+        }
         Poll::Pending
     }
 }
@@ -226,7 +241,7 @@ pub(super) fn for_stored_keys(limits: &WireLimits) -> WireLimits {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use futures::{FutureExt, StreamExt};
+    use futures::FutureExt;
     use peer_ring_core::id::{Epoch, RequestId};
     use peer_ring_core::peer::{Body, Response};
     use peer_ring_proto::hello::{Goodbye, RefusalCode};

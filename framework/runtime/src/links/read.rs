@@ -8,7 +8,7 @@ use peer_ring_core::peer::{Body, Message};
 use peer_ring_core::wiring::{ControlIn, ShardIn, actor_of};
 use peer_ring_proto::{Frame, RawFrame, Reassembler, WireError, WireLimits, WireVersion, decode};
 use thiserror::Error;
-use tonic::Status;
+use tonic::{Code, Status};
 
 use crate::host::actor_host::Inputs;
 use crate::host::shard_port::ShardHost;
@@ -38,6 +38,17 @@ pub(super) enum LinkEnd {
     GivenUp,
 }
 
+impl LinkEnd {
+    /// Whether bytes were corrupted in transit.
+    pub fn is_damage(&self) -> bool {
+        match self {
+            Self::Wire(error) => error.is_damage(),
+            Self::Transport(status) => status.code() == Code::DataLoss,
+            Self::Closed | Self::OutOfTurn | Self::Stopping | Self::GivenUp => false,
+        }
+    }
+}
+
 /// Describes a transport failure. When a peer's process exits, its stream just breaks off.
 fn in_words(status: &Status) -> &str {
     match status.message() {
@@ -55,6 +66,7 @@ pub(super) async fn pump(
 ) -> LinkEnd {
     let limits = for_stored_keys(&links.0.limits);
     let mut reassembler = Reassembler::new(&limits);
+    let mut inputs: Vec<_> = links.0.shards.iter().map(|_| Vec::new()).collect();
     loop {
         let raw = match frames.next().await {
             Some(Ok(raw)) => raw,
@@ -65,7 +77,7 @@ pub(super) async fn pump(
             Ok(messages) => messages,
             Err(end) => return end,
         };
-        if hand_over(links, from, messages).await.is_err() {
+        if hand_over(links, from, messages, &mut inputs).await.is_err() {
             return LinkEnd::Stopping;
         }
     }
@@ -90,11 +102,16 @@ fn unpack(
 /// The actor is gone.
 struct ActorGone;
 
-async fn hand_over(links: &Links, from: Seat, messages: Vec<Message>) -> Result<(), ActorGone> {
+/// `inputs` has an empty list for each shard, before and after.
+async fn hand_over(
+    links: &Links,
+    from: Seat,
+    messages: Vec<Message>,
+    inputs: &mut [Vec<ShardIn>],
+) -> Result<(), ActorGone> {
     let shards = &links.0.shards;
     let count = u8::try_from(shards.len()).expect("at most 254 shards");
-    let share = messages.len() / shards.len();
-    let mut inputs: Vec<Vec<ShardIn>> = shards.iter().map(|_| Vec::with_capacity(share)).collect();
+    let share = messages.len().div_ceil(shards.len());
     let partitions = links.routing().partitions();
     for message in messages {
         if let Body::Cast { service, payload } = message.body {
@@ -103,7 +120,11 @@ async fn hand_over(links: &Links, from: Seat, messages: Vec<Message>) -> Result<
         }
         match actor_of(&message, partitions, count) {
             ActorId::Shard(index) => {
-                inputs[usize::from(index)].push(ShardIn::Peer { from, message });
+                let inputs = &mut inputs[usize::from(index)];
+                if inputs.is_empty() {
+                    inputs.reserve_exact(share);
+                }
+                inputs.push(ShardIn::Peer { from, message });
             }
             ActorId::Control => {
                 let input = ControlIn::Peer { from, message };
@@ -117,7 +138,7 @@ async fn hand_over(links: &Links, from: Seat, messages: Vec<Message>) -> Result<
     }
     for (shard, inputs) in shards.iter().zip(inputs) {
         if !inputs.is_empty() {
-            give(shard, inputs).await?;
+            give(shard, std::mem::take(inputs)).await?;
         }
     }
     Ok(())

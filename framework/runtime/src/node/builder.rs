@@ -20,7 +20,7 @@ use crate::config::tuning::Tuning;
 use crate::config::{Config, ConfigError};
 use crate::data::{DataError, WhenFull};
 use crate::handle::{Handle, HandleState};
-use crate::links::{self, ErasedTransport, Grpc, Listener, Transport};
+use crate::links::{self, ErasedTransport, LinkCarrier, Listener, Network, Transport};
 use crate::node::start::{Extras, NodeParts, PersistentState};
 use crate::node::stop::NodeFailure;
 use crate::node::{AnyApp, Node, system};
@@ -65,6 +65,7 @@ pub struct Builder<A> {
     config: Option<Config>,
     source: Option<Box<dyn Source>>,
     transport: Option<Arc<dyn ErasedTransport>>,
+    link_carrier: LinkCarrier,
     routes: Option<MakeRoutes<A>>,
     services: Vec<StartService<A>>,
     apps: Apps,
@@ -86,6 +87,7 @@ impl Node {
             config: None,
             source: None,
             transport: None,
+            link_carrier: LinkCarrier::default(),
             routes: None,
             services: Vec::new(),
             apps: Apps::new(),
@@ -119,6 +121,7 @@ impl Builder<NoApp> {
             config,
             source,
             transport,
+            link_carrier: self.link_carrier,
             routes: None,
             services: Vec::new(),
             apps,
@@ -168,7 +171,14 @@ impl<A> Builder<A> {
         self
     }
 
-    /// Links to peers over `transport`, instead of TCP. `Config::listen` is then unused.
+    /// What links over TCP travel in. The default is [`LinkCarrier::Plain`]. Nodes that differ in it link over gRPC.
+    #[must_use]
+    pub fn link_carrier(mut self, carrier: LinkCarrier) -> Self {
+        self.link_carrier = carrier;
+        self
+    }
+
+    /// Links to peers by gRPC over `transport`, instead of TCP. `Config::listen` is then unused.
     #[must_use]
     pub fn transport(mut self, transport: impl Transport) -> Self {
         self.transport = Some(Arc::new(transport));
@@ -273,7 +283,8 @@ impl<A: App + Sync> Builder<A> {
         if config.is_sidecar {
             config.name = config.sidecar_name();
         }
-        let (listener, listens_at) = open(&config, self.transport.as_ref(), self.routes.is_some())?;
+        let network = self.transport.map_or(Network::Tcp(self.link_carrier), Network::Transport);
+        let (listener, listens_at) = open(&config, &network, self.routes.is_some())?;
         let mut source = self.source.unwrap_or_else(|| {
             let alone = || vec![config.own_sighting(listens_at)];
             let members = Some(config.members.clone()).filter(|members| !members.is_empty());
@@ -283,11 +294,11 @@ impl<A: App + Sync> Builder<A> {
             source.await_seeds();
         }
         let memory = PersistentState::recall(&config, self.when_full)?;
-        let (settings, apps, carrier) = (config.clone(), self.apps, Grpc(self.transport));
+        let (settings, apps) = (config.clone(), self.apps);
         let departure = Departure::of(&config, &self.options, &source);
         let extras =
             Extras { options: self.options, hears_of_deletions: source.knows_of_deletions() };
-        let start = move || NodeParts::start(&settings, extras, memory, apps, carrier, listens_at);
+        let start = move || NodeParts::start(&settings, extras, memory, apps, network, listens_at);
         let parts = system::start_in_one(start)??;
         let mut node = parts.into_node(&config, self.app, self.others, listens_at);
         node.departure = departure;
@@ -305,21 +316,23 @@ impl<A: App + Sync> Builder<A> {
 /// Where peers and clients connect, if any do, and its address.
 fn open(
     config: &Config,
-    transport: Option<&Arc<dyn ErasedTransport>>,
+    network: &Network,
     has_routes: bool,
 ) -> Result<(Option<Listener>, SocketAddr), StartError> {
-    match transport {
-        Some(_) if config.tls.is_some() => {
+    match network {
+        Network::Transport(_) if config.tls.is_some() => {
             let problem = "it works only over TCP: secure the transport itself".to_owned();
             Err(ConfigError { field: "tls", problem }.into())
         }
         _ if config.is_sidecar && !has_routes => Ok((None, config.listen)),
-        Some(transport) => Ok((Some(Listener::Transport(Arc::clone(transport))), config.listen)),
-        None => {
+        Network::Transport(transport) => {
+            Ok((Some(Listener::Transport(Arc::clone(transport))), config.listen))
+        }
+        Network::Tcp(carrier) => {
             let failed = |source| StartError::Listen { address: config.listen, source };
             let listener = links::bind(config.listen).map_err(failed)?;
             let address = listener.local_addr().map_err(failed)?;
-            Ok((Some(Listener::Tcp(listener)), address))
+            Ok((Some(Listener::Tcp(listener, *carrier)), address))
         }
     }
 }

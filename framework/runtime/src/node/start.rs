@@ -26,7 +26,7 @@ use crate::host::control_port::{ControlHost, ControlPort, PublishedState};
 use crate::host::late::start_late;
 use crate::host::shard_port::{Home, ShardHost, ShardPort};
 use crate::host::shard_progress::ShardProgress;
-use crate::links::{Grpc, Links};
+use crate::links::{Links, Network};
 use crate::node::StartError;
 use crate::node::stop::Stopper;
 use crate::trace::{Collector, SlowLog, Tap};
@@ -164,7 +164,7 @@ impl NodeParts {
         extras: Extras,
         mut memory: PersistentState,
         apps: Apps,
-        carrier: Grpc,
+        carrier: Network,
         listens_at: SocketAddr,
     ) -> Result<Self, DataError> {
         let stopper = Stopper::new();

@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by it")]
 
+mod carriers;
 mod changed_types;
 mod cluster;
 mod flight;

@@ -47,7 +47,7 @@ impl App for Echo {
 }
 
 /// Configurations for a two-node cluster with a short reconnect backoff.
-fn pair() -> [Config; 2] {
+pub fn pair() -> [Config; 2] {
     let listens = [free_address(), free_address()];
     let names = ["n1", "n2"];
     let member =
@@ -72,7 +72,7 @@ fn alone() -> Config {
 }
 
 /// The configuration of a node whose name sorts last, so that fake peers may dial it.
-fn alone_and_last() -> Config {
+pub fn alone_and_last() -> Config {
     let [_, second] = pair();
     Config { members: vec![second.members[1].clone()], ..second }
 }
@@ -93,7 +93,7 @@ async fn ready(node: &Node<Echo>) {
     tokio::time::timeout(Duration::from_secs(10), node.ready()).await.unwrap();
 }
 
-fn identity(name: &str) -> PeerIdentity {
+pub fn identity(name: &str) -> PeerIdentity {
     PeerIdentity {
         cluster: "peer-ring".to_owned(),
         name: NodeName::new(name).unwrap(),
@@ -116,7 +116,7 @@ async fn answer(address: SocketAddr, frames: Vec<RawFrame>) -> Option<Frame> {
     Some(Frame::decode_first(raw, &WireLimits::default()).unwrap())
 }
 
-fn hello(identity: PeerIdentity) -> RawFrame {
+pub fn hello(identity: PeerIdentity) -> RawFrame {
     let purpose = Purpose::Link(peer_ring::core::peer::Lane::Foreground);
     Frame::Hello(Hello { identity, purpose, expects: None }).encode(WireVersion::NEWEST)
 }

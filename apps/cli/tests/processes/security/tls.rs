@@ -4,6 +4,7 @@ use std::path::Path;
 use std::time::{Duration, SystemTime};
 use std::{fs, thread};
 
+use peer_ring_testkit::redis::Redis;
 use peer_ring_testkit::{PATIENCE, until};
 
 use super::{add_user, fail, succeed};
@@ -76,6 +77,33 @@ fn optional_tls_links_with_a_node_that_has_none_and_with_one_that_requires_it() 
             cluster.launch(at);
         }
         cluster.wait_replicated();
+    }
+}
+
+#[test]
+fn links_over_tls_are_plain_unless_either_end_is_set_to_grpc() {
+    let folder = tempfile::tempdir().unwrap();
+    certs(folder.path(), "");
+    let tls = tls(folder.path(), "node", "peers: required");
+    for (ends, carrier) in
+        [(["plain", "plain"], "Plain"), (["plain", "grpc"], "Grpc"), (["grpc", "plain"], "Grpc")]
+    {
+        let mut cluster = Growing::new("");
+        cluster.configure(&format!("ring: {{bootstrap_expect: 2, partitions: 4}}\n{tls}"));
+        for (at, end) in ends.into_iter().enumerate() {
+            cluster.launch_with(at, &[("PEER_RING_NODE_LINK_CARRIER", end)]);
+        }
+        cluster.wait_replicated();
+        let set = format!("SET key {}", "v".repeat(3_000_000));
+        for at in 0..2 {
+            let mut redis = Redis::to(cluster.resp(at));
+            until("a large value is stored", PATIENCE, || redis.ask(&set) == "+OK");
+        }
+        for said in [cluster.said(0), cluster.said(1)] {
+            let linked: Vec<_> = said.lines().filter(|it| it.contains(" linked ")).collect();
+            let has_it = |line: &&str| line.contains(&format!("carrier={carrier}"));
+            assert!(!linked.is_empty() && linked.iter().all(has_it), "{said}");
+        }
     }
 }
 

@@ -25,7 +25,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use super::files::{CertificateFiles, authorities, certified_key};
 use super::problem::TlsProblem;
-use super::stream::{Stream, Transport};
+use super::stream::{PLAIN_LINK, Stream, Transport};
 use super::{PROVIDER, expiry, starts_with_tls};
 use crate::security::audit;
 use crate::security::watched::{FileContents, FileError, Watched};
@@ -44,6 +44,9 @@ pub struct PeerTls {
 struct PeerConfigs {
     acceptor: TlsAcceptor,
     connector: TlsConnector,
+    /// The same two, but they offer a plain link.
+    plain_acceptor: TlsAcceptor,
+    plain_connector: TlsConnector,
     expires_s: u64,
     flaw: Option<String>,
 }
@@ -97,10 +100,12 @@ impl PeerTls {
     }
 
     /// Admits a peer that has connected, or logs why not.
-    pub(crate) async fn accept(&self, mut tcp: TcpStream) -> Option<Stream> {
+    pub(crate) async fn accept(&self, mut tcp: TcpStream, offers_plain: bool) -> Option<Stream> {
         let from = tcp.peer_addr().ok()?;
         if starts_with_tls(&tcp).await.ok()? {
-            let accepted = self.configs.current().acceptor.accept(tcp).await;
+            let configs = self.configs.current();
+            let acceptor = if offers_plain { &configs.plain_acceptor } else { &configs.acceptor };
+            let accepted = acceptor.accept(tcp).await;
             let refuse = |error| audit::refused_peer(from, TlsProblem::from(error));
             return accepted
                 .map(|tls| Stream(Transport::Accepted(tls.into())))
@@ -119,11 +124,18 @@ impl PeerTls {
 
     /// Secures a connection to a peer. `None` if the peer does not speak TLS and need not: the
     /// caller then connects again.
-    pub(crate) async fn connect(&self, tcp: TcpStream) -> Result<Option<Stream>, TlsProblem> {
+    pub(crate) async fn connect(
+        &self,
+        tcp: TcpStream,
+        offers_plain: bool,
+    ) -> Result<Option<Stream>, TlsProblem> {
         let handshake = async {
-            let mut tls = self.configs.current().connector.connect(self.name.clone(), tcp).await?;
+            let configs = self.configs.current();
+            let connector =
+                if offers_plain { &configs.plain_connector } else { &configs.connector };
+            let mut tls = connector.connect(self.name.clone(), tcp).await?;
             // The peer checks this node's certificate after the handshake has ended here. Then it
-            // sends either an alert or the settings of HTTP/2.
+            // sends an alert, the preface of a plain link, or the settings of HTTP/2.
             tls.fill_buf().await?;
             Ok(Stream(Transport::Connected(tls.into())))
         };
@@ -162,8 +174,13 @@ impl PeerConfigs {
             .with_client_cert_resolver(own);
         // A resumed session would skip the check of the certificates.
         (server.send_tls13_tickets, client.resumption) = (0, Resumption::disabled());
-        let (acceptor, connector) = (Arc::new(server).into(), Arc::new(client).into());
-        Ok(Self { acceptor, connector, expires_s, flaw })
+        let (acceptor, connector) =
+            (Arc::new(server.clone()).into(), Arc::new(client.clone()).into());
+        // An end that names protocols refuses one that names only others: a proxy, or a client of the node's routes.
+        server.alpn_protocols = vec![PLAIN_LINK.to_vec(), b"h2".to_vec(), b"http/1.1".to_vec()];
+        client.alpn_protocols = vec![PLAIN_LINK.to_vec(), b"h2".to_vec()];
+        let (plain_acceptor, plain_connector) = (Arc::new(server).into(), Arc::new(client).into());
+        Ok(Self { acceptor, connector, plain_acceptor, plain_connector, expires_s, flaw })
     }
 }
 

@@ -10,6 +10,9 @@ use tokio_rustls::rustls::ConnectionCommon;
 use tokio_rustls::{client, server};
 use tonic::transport::server::{Connected, TcpConnectInfo};
 
+/// The name of plain links in a handshake (ALPN).
+pub(super) const PLAIN_LINK: &[u8] = b"peer-ring/1";
+
 /// A TCP connection, with or without TLS.
 ///
 /// Besides the async traits it has the methods of [`TcpStream`] that never wait. With those, wait
@@ -44,6 +47,15 @@ impl Stream {
     #[must_use]
     pub fn tcp(&self) -> &TcpStream {
         by_transport!(&self.0, tcp => tcp, tls => tls.get_ref().0)
+    }
+
+    pub(crate) fn is_tls(&self) -> bool {
+        by_transport!(&self.0, _tcp => false, _tls => true)
+    }
+
+    /// Whether its TLS handshake has agreed on a plain link.
+    pub(crate) fn is_for_plain_link(&self) -> bool {
+        by_transport!(&self.0, _tcp => false, tls => tls.get_ref().1.alpn_protocol() == Some(PLAIN_LINK))
     }
 
     /// Like [`TcpStream::try_read`].
