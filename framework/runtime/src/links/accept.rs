@@ -78,6 +78,7 @@ async fn sort(
     // These fail if the connection has already closed.
     connection.set_nodelay(true).ok()?;
     let from = connection.peer_addr().ok()?.to_string();
+    tracing::debug!(from, "accepted a connection");
     let stream = match &links.0.tls {
         Some(tls) => timeout_at(deadline, tls.accept(connection, takes_plain)).await.ok()??,
         None => connection.into(),

@@ -133,7 +133,10 @@ async fn plain_or_grpc(
             Err(error) if error.kind() == ErrorKind::ConnectionRefused => {
                 Err(DialError::Socket(error))
             }
-            Err(_) => grpc.connect().await,
+            Err(error) => {
+                tracing::debug!(address, %error, "no plain link: trying gRPC");
+                grpc.connect().await
+            }
         },
         connection = despite_silence => Ok(connection),
     }
