@@ -21,11 +21,16 @@ pub struct Certificates {
 impl Certificates {
     /// A fresh authority.
     pub fn generate() -> Self {
+        Self::naming(&["localhost", "127.0.0.1"])
+    }
+
+    /// A fresh authority, and a certificate for other names.
+    pub fn naming(names: &[&str]) -> Self {
         let mut authority = CertificateParams::new(Vec::<String>::new()).unwrap();
         authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         authority.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
         let issuer = CertifiedIssuer::self_signed(authority, KeyPair::generate().unwrap()).unwrap();
-        let names = vec!["localhost".to_owned(), "127.0.0.1".to_owned()];
+        let names = Vec::from_iter(names.iter().map(ToString::to_string));
         let mut params = CertificateParams::new(names).unwrap();
         params.extended_key_usages =
             vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];

@@ -5,9 +5,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use peer_ring::security::{CertificateFiles, PeerTls};
 use peer_ring::{App, Config, Key, LinkCarrier, Node, Plan, Records};
 use peer_ring_proto::hello::{PeerIdentity, RefusalCode};
 use peer_ring_proto::{Frame, RawFrame, WireLimits};
+use peer_ring_testkit::certificates::Certificates;
 use peer_ring_testkit::{PATIENCE, until_async};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy, copy_bidirectional, sink};
 use tokio::net::{TcpListener, TcpStream};
@@ -146,6 +148,20 @@ async fn links_are_plain_unless_either_end_is_set_to_grpc() {
         let proxies = Proxies::start(Other::Pass).await;
         let nodes = proxies.launch(ends);
         proxies.linked(&nodes, carrier).await;
+        carry_small_and_large_messages(&nodes).await;
+    }
+}
+
+#[actix_rt::test]
+async fn nodes_with_tls_and_routes_on_their_port_link_with_either_carrier() {
+    let files = Certificates::naming(&[&PeerTls::name_of("peer-ring")]);
+    let own = CertificateFiles { certificate: files.cert.clone(), key: files.key.clone() };
+    for carrier in [Plain, Grpc] {
+        let nodes = pair().map(|mut config| {
+            config.tls = Some(PeerTls::watch(&own, &files.ca, &config.cluster).unwrap());
+            let node = Node::builder().config(config).link_carrier(carrier).app(Fill);
+            node.routes(|_| axum::Router::new()).launch().unwrap()
+        });
         carry_small_and_large_messages(&nodes).await;
     }
 }

@@ -32,6 +32,8 @@ use crate::security::watched::{FileContents, FileError, Watched};
 
 /// How long a peer without TLS gets to send its request, so that the refusal answers it.
 const REQUEST_TIME: Duration = Duration::from_millis(200);
+/// How long a peer gets to reject this node's certificate. A later alert only breaks the link.
+const ALERT_TIME: Duration = Duration::from_millis(500);
 
 /// A node's certificate, and the authorities of its peers.
 #[derive(Clone, Debug)]
@@ -135,8 +137,11 @@ impl PeerTls {
                 if offers_plain { &configs.plain_connector } else { &configs.connector };
             let mut tls = connector.connect(self.name.clone(), tcp).await?;
             // The peer checks this node's certificate after the handshake has ended here. Then it
-            // sends an alert, the preface of a plain link, or the settings of HTTP/2.
-            tls.fill_buf().await?;
+            // sends an alert, the preface of a plain link, or the settings of HTTP/2. But one that also
+            // serves HTTP/1 waits for this node to speak.
+            if let Ok(first) = timeout(ALERT_TIME, tls.fill_buf()).await {
+                first?;
+            }
             Ok(Stream(Transport::Connected(tls.into())))
         };
         match handshake.await {
