@@ -13,9 +13,9 @@ use crate::chunk::Chunk;
 use crate::error::{WireError, check_count, check_size};
 use crate::hello::{Goodbye, Hello, Welcome, decode_goodbye, decode_hello, decode_welcome};
 use crate::limits::{WireLimits, records_of};
-use crate::message;
+use crate::message::{self, compact};
 use crate::version::WireVersion;
-use crate::walk::fields;
+use crate::walk::{Field, fields};
 use crate::wire::{self, frame::Body};
 
 /// The fields of [`wire::Frame`].
@@ -24,8 +24,9 @@ const WELCOME: u32 = 2;
 const GOODBYE: u32 = 3;
 pub(crate) const BATCH: u32 = 4;
 const CHUNK: u32 = 5;
-/// The field of [`wire::Batch`].
+/// The fields of [`wire::Batch`].
 pub(crate) const MESSAGES: u32 = 1;
+pub(crate) const COMPACT: u32 = 2;
 
 /// About what a message of a small command takes.
 const USUAL_MESSAGE_BYTES: usize = 48;
@@ -78,7 +79,7 @@ impl Frame {
             HELLO => Self::Hello(decode_hello(body, limits)?),
             WELCOME => Self::Welcome(decode_welcome(body, limits)?),
             GOODBYE => Self::Goodbye(decode_goodbye(body, limits)?),
-            BATCH => Self::Batch(decode_batch(&body, limits)?),
+            BATCH => Self::Batch(decode_batch(&body, version, limits)?),
             _ => Self::Chunk(decode_chunk(body)?),
         })
     }
@@ -92,7 +93,10 @@ impl Frame {
             Self::Goodbye(goodbye) => Body::Goodbye(goodbye.into()),
             Self::Batch(messages) => {
                 let to_wire = |message| message::to_wire(message, version);
-                Body::Batch(wire::Batch { messages: messages.into_iter().map(to_wire).collect() })
+                Body::Batch(wire::Batch {
+                    messages: messages.into_iter().map(to_wire).collect(),
+                    compact: Vec::new(),
+                })
             }
             Self::Chunk(chunk) => Body::Chunk(chunk.into()),
         };
@@ -136,22 +140,47 @@ fn opened(
     Ok((number, bytes.slice(at)))
 }
 
-fn decode_batch(bytes: &Bytes, limits: &WireLimits) -> Result<Vec<Message>, WireError> {
+fn decode_batch(
+    bytes: &Bytes,
+    version: WireVersion,
+    limits: &WireLimits,
+) -> Result<Vec<Message>, WireError> {
     let mut messages = Vec::with_capacity((bytes.len() / USUAL_MESSAGE_BYTES).clamp(1, 256));
     let mut records = 0;
     for field in fields("a batch", bytes) {
         let field = field?;
-        if field.number != MESSAGES {
+        if !is_message(field.number, version) {
             continue;
         }
         check_count("messages of a batch", messages.len() + 1, limits.batch_messages_max)?;
-        let at = field.payload("a batch")?;
-        let message = message::decode(bytes.slice(at), limits)?;
-        records += records_of(&message);
+        records += decode_message(bytes, field, limits, &mut messages)?;
         check_count("records of a batch", records, limits.records_max)?;
-        messages.push(message);
     }
     Ok(messages)
+}
+
+/// Whether the field of a batch with this number is a message. Protocol 7 has the frames of version 6.
+#[inline]
+fn is_message(number: u32, version: WireVersion) -> bool {
+    number == MESSAGES || number == COMPACT && version >= WireVersion::V6
+}
+
+/// Adds the message in a field of `batch` to `messages`. Returns the number of its records.
+#[inline]
+fn decode_message(
+    batch: &Bytes,
+    field: Field,
+    limits: &WireLimits,
+    messages: &mut Vec<Message>,
+) -> Result<usize, WireError> {
+    let (number, at) = (field.number, field.payload("a batch")?);
+    if number == MESSAGES {
+        messages.push(message::decode(batch.slice(at), limits)?);
+        return Ok(messages.last().map_or(0, records_of));
+    }
+    check_size("a message", at.len(), limits.message_bytes_max)?;
+    messages.push(compact::read(batch, &batch[at], limits.records_max)?);
+    messages.last().map_or(Ok(0), |message| limits.check_and_count(message))
 }
 
 fn decode_chunk(bytes: Bytes) -> Result<Chunk, WireError> {

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use peer_ring_core::app::Plan;
-use peer_ring_core::change::{Batch, Previous, Snapshot, Step, Vote};
+use peer_ring_core::change::{Batch, Previous, QueryAnswer, Snapshot, Step, Vote};
 use peer_ring_core::id::check_name;
 use peer_ring_core::peer::{Body, Entry, Message, Request, Response};
 use peer_ring_core::quorum::REPLICAS_MAX;
@@ -112,6 +112,10 @@ impl WireLimits {
     fn check_request(&self, request: &Request) -> Result<(), WireError> {
         match request {
             Request::Execute(execute) => self.check_command(execute.command.len()),
+            Request::Query(queries) => {
+                let mut commands = queries.iter().flat_map(|query| &query.command);
+                commands.try_for_each(|(_, command)| self.check_command(command.len()))
+            }
             Request::Apply { records, .. } => self.check_records(records),
             Request::Fetch { keys, .. } => self.check_keys(keys),
             Request::Copy { after, until, .. } | Request::Compare { after, until, .. } => {
@@ -125,6 +129,10 @@ impl WireLimits {
                 }
                 Step::Propose { previous, batch, .. } => {
                     batches(previous, batch).try_for_each(|it| self.check_records(&it.writes))
+                }
+                Step::Splice { batch, .. } => {
+                    self.check_records(&batch.rest.writes)?;
+                    self.check_records(&batch.splices)
                 }
                 Step::Prepare(_) | Step::Decide(_) => Ok(()),
             },
@@ -143,6 +151,10 @@ impl WireLimits {
                 check_size("what a command read", seen.len(), self.seen_bytes_max)?;
                 self.check_reply(reply.len())
             }
+            Response::Queried(it) => it.answers.iter().try_for_each(|answer| match answer {
+                QueryAnswer::Ran(ran) => self.check_reply(ran.reply.len()),
+                QueryAnswer::Declined | QueryAnswer::Promised(_) => Ok(()),
+            }),
             Response::Fetched { records } => self.check_records(records),
             Response::Copied { records, upto, marks, .. } => {
                 let mut registers = marks.iter().flat_map(|marks| &marks.registers);
@@ -238,9 +250,11 @@ pub(crate) fn records_of(message: &Message) -> usize {
             Request::Apply { records, .. } => records.len(),
             Request::Fetch { keys, .. } => keys.len(),
             Request::Offer { held, .. } => held.len(),
+            Request::Query(queries) => queries.len(),
             Request::Change(change) => match &change.step {
                 Step::Check(check) => check.reads.len() + check.bases.len(),
                 Step::Propose { previous, batch, .. } => batches(previous, batch).map(size).sum(),
+                Step::Splice { batch, .. } => size(&batch.rest) + batch.splices.len(),
                 Step::Prepare(_) | Step::Decide(_) => 0,
             },
             Request::Execute(_)
@@ -253,6 +267,7 @@ pub(crate) fn records_of(message: &Message) -> usize {
         },
         Body::Response { response, .. } => match response {
             Response::Fetched { records } => records.len(),
+            Response::Queried(it) => it.answers.len(),
             Response::Copied { records, marks, .. } => {
                 let registers = marks.iter().flat_map(|marks| &marks.registers);
                 records.len() + registers.map(|(_, it)| size_of_register(it)).sum::<usize>()

@@ -6,7 +6,7 @@
 //! alive.
 
 mod change;
-pub(crate) mod direct;
+pub(crate) mod compact;
 mod failure;
 mod member;
 mod node_status;
@@ -47,16 +47,11 @@ pub fn encode(message: &Message, version: WireVersion) -> Bytes {
 pub fn decode(bytes: Bytes, limits: &WireLimits) -> Result<Message, WireError> {
     check_size("a message", bytes.len(), limits.message_bytes_max)?;
     count_elements(&bytes, limits)?;
-    let message = direct::read(&bytes).map_or_else(|| decode_any(bytes, limits), Ok)?;
-    limits.check(&message)?;
-    Ok(message)
-}
-
-#[inline(never)]
-fn decode_any(bytes: Bytes, limits: &WireLimits) -> Result<Message, WireError> {
     let message =
         wire::Message::decode(bytes).map_err(|error| WireError::malformed("a message", &error))?;
-    from_wire(message, limits)
+    let message = from_wire(message, limits)?;
+    limits.check(&message)?;
+    Ok(message)
 }
 
 /// The length of the output of [`encode`] for `message`.
@@ -115,15 +110,15 @@ const REGISTER: Shape = Shape(&[(1, ONE), (4, WRITES), (5, WRITES)]);
 const FIRST: Shape = Shape(&[(1, ONE)]);
 const SECOND: Shape = Shape(&[(2, ONE)]);
 const MESSAGE: Shape = Shape(&[
-    (5, SECOND),                                                          // Apply
-    (13, Shape(&[(4, WRITES), (5, Shape(&[(3, WRITES), (4, WRITES)]))])), // Change
-    (16, SECOND),                                                         // Fetch
-    (17, FIRST),                                                          // Fetched
-    (19, Shape(&[(1, ONE), (7, REGISTER)])),                              // Copied
-    (22, Shape(&[(4, ONE)])),                                             // Compared
-    (23, SECOND),                                                         // Offer
-    (24, FIRST),                                                          // Lacking
-    (25, Shape(&[(3, REGISTER), (4, FIRST)])),                            // Voted
+    (5, SECOND),                                                                    // Apply
+    (13, Shape(&[(4, WRITES), (5, Shape(&[(3, WRITES), (4, WRITES), (5, ONE)]))])), // Change
+    (16, SECOND),                                                                   // Fetch
+    (17, FIRST),                                                                    // Fetched
+    (19, Shape(&[(1, ONE), (7, REGISTER)])),                                        // Copied
+    (22, Shape(&[(4, ONE)])),                                                       // Compared
+    (23, SECOND),                                                                   // Offer
+    (24, FIRST),                                                                    // Lacking
+    (25, Shape(&[(3, REGISTER), (4, FIRST)])),                                      // Voted
 ]);
 
 impl From<Message> for wire::Message {
@@ -159,6 +154,8 @@ fn from_wire(message: wire::Message, limits: &WireLimits) -> Result<Message, Wir
         WireBody::Compare(compare) => request(compare.try_into()?),
         WireBody::Offer(offer) => request(offer.try_into()?),
         WireBody::Change(change) => request(Request::Change(change.try_into()?)),
+        WireBody::Queries(list) => request(Request::Query(compact::queries_from(&list)?)),
+        WireBody::Queried(list) => response(Response::Queried(compact::answers_from(&list)?)),
         WireBody::Forward(forward) => request(forward.try_into()?),
         WireBody::Cancel(cancel) => request(cancel.into()),
         WireBody::Probe(wire::Probe {}) => request(Request::Probe),

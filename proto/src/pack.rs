@@ -21,9 +21,10 @@ use thiserror::Error;
 
 use crate::checksum::{self, CHECKSUM_BYTES};
 use crate::error::{WireError, check_size};
-use crate::frame::{BATCH, Frame, MESSAGES, RawFrame, delimited};
+use crate::frame::{BATCH, COMPACT, Frame, MESSAGES, RawFrame, delimited};
 use crate::limits::WireLimits;
-use crate::message::{self, direct::Direct};
+use crate::message;
+use crate::message::compact::{self, Compact};
 use crate::version::WireVersion;
 use crate::wire;
 use large::LargeMessage;
@@ -73,6 +74,8 @@ pub enum PackError {
 pub struct Packer {
     limits: WireLimits,
     version: WireVersion,
+    /// Whether the peer reads compact messages.
+    is_compact: bool,
     open: BytesMut,
     open_messages: usize,
     open_records: usize,
@@ -103,6 +106,7 @@ impl Packer {
         Self {
             limits: *limits,
             version,
+            is_compact: false,
             open: BytesMut::new(),
             open_messages: 0,
             open_records: 0,
@@ -126,6 +130,12 @@ impl Packer {
         self.version = version;
     }
 
+    /// The same packer for a link that has agreed on `protocol`. From 7 on, frequent messages take a compact form.
+    #[must_use]
+    pub fn under(self, protocol: u32) -> Self {
+        Self { is_compact: protocol >= compact::PROTOCOL_MIN, ..self }
+    }
+
     /// Adds a message.
     ///
     /// # Errors
@@ -133,10 +143,10 @@ impl Packer {
     pub fn push(&mut self, message: Message) -> Result<(), PackError> {
         let records = self.limits.check_and_count(&message)?;
         let small_bytes_max = self.limits.chunk_bytes_max.min(self.limits.message_bytes_max);
-        let direct = Direct::of(&message, self.version);
-        if let Some(direct) = direct.filter(|it| it.size() <= small_bytes_max) {
+        let compact = Compact::of(&message).filter(|_| self.is_compact);
+        if let Some(compact) = compact.filter(|it| it.size() <= small_bytes_max) {
             self.check_small_room()?;
-            direct.write(self.slot_for(direct.size(), records));
+            compact.write(self.slot_for(COMPACT, compact.size(), records));
             return Ok(());
         }
         self.push_any(message, records)
@@ -170,11 +180,14 @@ impl Packer {
     }
 
     fn push_small(&mut self, message: &wire::Message, bytes: usize, records: usize) {
-        message.encode(&mut self.slot_for(bytes, records)).expect("its room was measured");
+        message
+            .encode(&mut self.slot_for(MESSAGES, bytes, records))
+            .expect("its room was measured");
     }
 
     /// Adds a message of this size to the open batch, and returns the place for its bytes.
-    fn slot_for(&mut self, bytes: usize, records: usize) -> &mut [u8] {
+    #[inline]
+    fn slot_for(&mut self, field: u32, bytes: usize, records: usize) -> &mut [u8] {
         let field_bytes = 1 + prost::length_delimiter_len(bytes) + bytes;
         if !self.has_room(field_bytes, records) {
             self.close();
@@ -189,7 +202,7 @@ impl Packer {
         let began = self.open.len();
         self.open.resize(began + field_bytes, 0);
         let mut slot = &mut self.open[began..];
-        slot.put_u8(delimited(MESSAGES));
+        slot.put_u8(delimited(field));
         prost::encode_length_delimiter(bytes, &mut slot).expect("its room was measured");
         slot
     }

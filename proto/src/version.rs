@@ -10,8 +10,8 @@
 //! | 6 | casts, which are not sent on older links; logged namespaces |
 //!
 //! Versions 1 to 6 are released, so their fields and field numbers are fixed. Protocol 7 is a
-//! [feature level](peer_ring_core::ring::FEATURE_LEVEL): it has the frames of version 6, and fields that are set only
-//! under a ring with that level.
+//! [feature level](peer_ring_core::ring::FEATURE_LEVEL): it has the frames of version 6, a compact form of frequent
+//! messages, and fields that are set only under a ring with that level.
 //!
 //! A node's hello lists the versions that it supports, and the newest common version is chosen
 //! ([`crate::hello::negotiate`]). A cluster can therefore be upgraded node by node: a link switches

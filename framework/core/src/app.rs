@@ -86,6 +86,14 @@ pub trait App: Clone + Send + 'static {
     /// [`Records::has_founding_partitions`].
     const UNPLACED: Option<&'static [u8]> = None;
 
+    /// Whether its reads may run as [queries](crate::change::Query): once, at the proposer, and as linearizable as before. That
+    /// goes for a [`Plan::query`], and for a [`Plan::read`] of a majority in an agreed [namespace](App::namespace).
+    ///
+    /// A query has a [version](Records::version) as a change does, but later changes may have lower ones.
+    ///
+    /// An app with a [`Plan::led`] write in such a namespace must not set it, since the proposer may lack that write.
+    const HAS_QUERIES: bool = false;
+
     /// The command's key, which determines its partition.
     fn key(command: &Self::Command) -> Key;
 

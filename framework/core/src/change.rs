@@ -37,7 +37,7 @@
 //!    to meet every majority. Until then it **checks** each command's reads with a majority, and runs
 //!    the command again if any owner has a newer record.
 //! 9. **A change that writes nothing is proposed too.** A proposer that was outbid without knowing it
-//!    has old records, and must not answer from them.
+//!    has old records, and must not answer from them. Only a command that *cannot* write may run as a [`Query`].
 //! 10. **A command takes effect once.** The node that its client asked gives it a [`Ticket`], and may
 //!     send it to several owners. A batch has a [`Receipt`] for each of its commands. Receipts are
 //!     applied, reported and carried like records, so a proposer knows them all, and answers a command
@@ -73,8 +73,10 @@
 mod ballot;
 mod batch;
 mod message;
+mod query;
 mod receipts;
 mod register;
+pub(crate) mod splice;
 mod task;
 
 pub use ballot::{Ballot, Slot};
@@ -83,10 +85,12 @@ pub(crate) use batch::{BULKY_BYTES, transfer_time};
 pub use message::{
     ChangeRequest, Check, Checked, Previous, ReadVote, Relayed, Snapshot, Step, Vote, Voted,
 };
+pub use query::{Query, QueryAnswer, QueryAnswers, QueryResult};
 pub use receipts::{Receipt, Ticket};
 pub(crate) use receipts::{Receipts, Seen};
 pub use register::Registers;
 pub(crate) use register::{Accepting, Register};
+pub use splice::{Spliced, Splicing};
 pub use task::{Command, Computed, Job, Ran, Task, TaskResult};
 
 /// The first wire version that has changes.

@@ -3,7 +3,8 @@
 //! An owner of the key coordinates. Any other node forwards the command to an owner, with the
 //! client's remaining time. Each command is an `Op` that moves through stages, one file each. This
 //! file holds what the stages share: admission, request ids and deadlines. A command that fails
-//! because the ring is changing waits here and is retried (see `parked.rs`).
+//! because the ring is changing waits here and is retried (see `parked.rs`). Under a settled ring,
+//! many commands need no `Op` (see `steady.rs`).
 
 mod begin;
 mod cache;
@@ -18,6 +19,7 @@ mod parked;
 mod progress;
 mod proposer;
 mod proposers;
+mod queries;
 mod read;
 mod relay;
 mod repair;
@@ -26,6 +28,7 @@ mod retire;
 mod seal;
 mod silent;
 mod sloppy;
+mod steady;
 mod timers;
 mod unconfirmed;
 mod whereabouts;
@@ -39,6 +42,7 @@ use bytes::Bytes;
 
 pub use message::{Abandon, Ask, In, Out};
 pub use op::Client;
+pub(crate) use steady::OwnReplicas;
 pub use whereabouts::Whereabouts;
 
 use crate::actor::{Actor, Instant, Now, Outbox, earliest};
@@ -46,7 +50,9 @@ use crate::app::{AppPanic, Apps};
 use crate::change::Relayed;
 use crate::failure::Failure;
 use crate::hlc::Clock;
-use crate::id::{ActorId, Epoch, NodeId, PartitionId, RequestId, RequestIds, Seat};
+use crate::id::{
+    ActorId, AppId, Epoch, NamespaceId, NodeId, PartitionId, RequestId, RequestIds, Seat,
+};
 use crate::peer::{GivenStamp, Request, Response};
 use crate::quorum::Replicas;
 use crate::rare::{Mark, reached, switched_on};
@@ -58,6 +64,7 @@ use latency::Latency;
 use op::{Op, Stage};
 use progress::Verdict;
 use proposers::Proposers;
+use queries::Queries;
 use relay::Contacts;
 use seal::Sealed;
 use timers::Timers;
@@ -151,7 +158,14 @@ pub struct Coordinator {
     apps: Apps,
     has_sloppy_writes: bool,
     cache_prefixes: Vec<Bytes>,
+    cached_namespaces: Vec<NamespaceId>,
+    querying_apps: Vec<AppId>,
     view: View,
+    /// Whether that view allows the short cuts of `steady.rs`.
+    takes_short_cuts: bool,
+    /// Whether each partition has one owner.
+    is_alone: bool,
+    queries: Queries,
     clock: Clock,
     ids: RequestIds,
     /// Boxed, since a command is taken out and put back at each step.
@@ -180,11 +194,13 @@ pub struct Coordinator {
     hears_of_own: bool,
 }
 
-/// What a command brings along if another node has begun it.
+/// What a command brings along if another node has begun it, or if it has been a query.
 #[derive(Clone, Copy, Default)]
 struct Handed {
     stamp: Option<GivenStamp>,
     change: Option<Relayed>,
+    /// See [`Op::silent`].
+    silent: Option<(Seat, Instant)>,
 }
 
 impl Coordinator {
@@ -201,8 +217,13 @@ impl Coordinator {
             settings,
             has_sloppy_writes: apps.have_sloppy_writes(),
             cache_prefixes: apps.cache_prefixes(),
+            cached_namespaces: apps.cached_namespaces(),
+            querying_apps: apps.with_queries(),
             apps,
             view: View::default(),
+            takes_short_cuts: false,
+            is_alone: false,
+            queries: Queries::new(seat),
             clock: Clock::default(),
             ids: RequestIds::new(actor, node),
             ops: AHashMap::with_hasher(hasher()),
@@ -266,16 +287,16 @@ impl Coordinator {
     /// The number of commands in flight.
     #[must_use]
     pub fn inflight(&self) -> usize {
-        self.ops.len()
+        self.ops.len() + self.queries.size().0
     }
 
     /// The state held for commands in flight, for inspection.
     #[must_use]
     pub fn under_way(&self) -> UnderWay {
         UnderWay {
-            commands: self.ops.len(),
-            bytes: self.bytes,
-            clients: self.clients.len(),
+            commands: self.inflight(),
+            bytes: self.bytes + self.queries.size().1,
+            clients: self.clients.len() + self.queries.size().0,
             unconfirmed: self.unconfirmed.len(),
         }
     }
@@ -305,9 +326,7 @@ impl Coordinator {
         if runs_app && self.apps.get(ask.app).is_none() {
             return Err(Failure::UnknownApp { app: ask.app.0 });
         }
-        let bytes = self.bytes.saturating_add(ask.command.len());
-        let has_room = self.ops.len() < self.settings.inflight_max
-            && (self.ops.is_empty() || bytes <= self.settings.inflight_bytes_max);
+        let has_room = self.has_room_for(ask);
         if !has_room {
             reached(Mark::AdmissionFull);
         }
@@ -316,6 +335,13 @@ impl Coordinator {
             return Err(Failure::Overloaded);
         }
         Ok(ring)
+    }
+
+    #[inline]
+    fn has_room_for(&self, ask: &Ask) -> bool {
+        let bytes = (self.bytes + self.queries.size().1).saturating_add(ask.command.len());
+        self.inflight() < self.settings.inflight_max
+            && (self.inflight() == 0 || bytes <= self.settings.inflight_bytes_max)
     }
 
     /// Stores a waiting operation under the id that its responses will carry.
@@ -403,7 +429,7 @@ impl Coordinator {
             Abandon::Peer(seat, id) => Client::Peer(seat, id),
         };
         let Some(id) = self.clients.remove(&client) else {
-            return;
+            return self.queries.abandon(client);
         };
         let Some(op) = self.remove(id) else {
             return;
@@ -451,7 +477,7 @@ impl Actor for Coordinator {
                 if self.clients.contains_key(&Client::Peer(from, id)) {
                     return reached(Mark::ForwardTwice);
                 }
-                let handed = Handed { stamp, change: change.map(|change| *change) };
+                let handed = Handed { stamp, change: change.map(|change| *change), silent: None };
                 self.take(now, Client::Peer(from, id), ask, handed, out);
             }
             In::Abandon(whose) => self.abandon(now, whose, out),
@@ -474,12 +500,19 @@ impl Actor for Coordinator {
     fn deadline(&self) -> Option<Instant> {
         let untimed = self.untimed.iter().filter_map(|id| Some(self.ops.get(id)?.due()));
         let (unconfirmed, proposers) = (self.unconfirmed.deadline(), self.proposers.deadline());
-        earliest([untimed.min(), self.timers.next_at(), unconfirmed, proposers])
+        earliest([
+            untimed.min(),
+            self.timers.next_at(),
+            unconfirmed,
+            proposers,
+            self.queries.deadline(),
+        ])
     }
 
     fn wake(&mut self, now: Now, out: &mut Outbox<Out>) {
         self.end_turn();
         self.unconfirmed.wake(now, out);
+        self.wake_queries(now, out);
         while let Some(id) = self.timers.pop_due(now.tick) {
             let Some(mut op) = self.remove(id) else {
                 continue;

@@ -17,11 +17,22 @@ pub struct Options {
     pub housekeeping: Housekeeping,
     /// How long a node that stops for good may take to hand off. The default is ten minutes.
     pub handoff_timeout: Duration,
+    /// Whether a settled ring runs reads as [queries](crate::change::Query), sends [splices](crate::change::Spliced), lets a sole
+    /// owner decide in one call, and proposes no idle tick. The
+    /// simulator turns that off in half of its runs, to keep the ordinary path busy.
+    pub takes_short_cuts: bool,
+    /// Whether a proposal then sends even the smallest values as splices, as in the simulator.
+    pub splices_all: bool,
 }
 
 impl Default for Options {
     fn default() -> Self {
-        Self { housekeeping: Housekeeping::default(), handoff_timeout: Duration::from_secs(600) }
+        Self {
+            housekeeping: Housekeeping::default(),
+            handoff_timeout: Duration::from_secs(600),
+            takes_short_cuts: true,
+            splices_all: false,
+        }
     }
 }
 

@@ -14,7 +14,7 @@ pub use crate::refusal::Refusal;
 
 use crate::actor::{Instant, Wall};
 use crate::app::Plan;
-use crate::change::{ChangeRequest, ReadVote, Relayed, Snapshot, Step, Voted};
+use crate::change::{ChangeRequest, Query, QueryAnswers, ReadVote, Relayed, Snapshot, Step, Voted};
 use crate::failure::Failure;
 use crate::id::{AppId, Epoch, NamespaceId, NodeId, PartitionId, RequestId};
 use crate::key::Key;
@@ -79,6 +79,7 @@ impl Message {
                 Request::Compare { .. } => "a peer's comparison",
                 Request::Summarize(_) => "a peer's pull",
                 Request::Change(_) => "a peer's change",
+                Request::Query(_) => "a peer's queries",
                 Request::Forward { .. } => "a peer's forward request",
                 Request::Cancel { .. } => "a peer's cancel request",
                 Request::Probe => "a peer's probe",
@@ -194,6 +195,8 @@ pub enum Request {
     Summarize(Box<Summarize>),
     /// Vote as an acceptor of [changes](crate::change).
     Change(ChangeRequest),
+    /// Answer these queries, which are about partitions of one shard. Only under a [finalized](Ring::is_finalized) ring.
+    Query(Vec<Query>),
     /// Coordinate a client's command for a key that you own.
     Forward {
         /// The command's app.
@@ -356,6 +359,8 @@ pub enum Response {
     },
     /// To [`Request::Change`].
     Voted(Box<Voted>),
+    /// To [`Request::Query`].
+    Queried(QueryAnswers),
     /// To [`Request::Forward`]: the app's reply or why there is none.
     Forwarded(Result<Bytes, Failure>),
     /// To [`Request::Probe`]. To any other request that a client waits for: a large response is in
@@ -389,6 +394,7 @@ impl Request {
             Self::Execute(execute) => Some(execute.partition),
             Self::Summarize(summarize) => Some(summarize.partition),
             Self::Change(change) => Some(change.partition),
+            Self::Query(queries) => Some(queries.first().map_or(PartitionId(0), |it| it.partition)),
             Self::Apply { partition, .. }
             | Self::Fetch { partition, .. }
             | Self::Copy { partition, .. }
@@ -405,13 +411,16 @@ impl Request {
         match self {
             Self::Execute(execute) => execute.stamp.is_some(),
             Self::Forward { plan, .. } => plan.writes(),
-            Self::Change(change) => matches!(change.step, Step::Propose { .. }),
+            Self::Change(change) => {
+                matches!(change.step, Step::Propose { .. } | Step::Splice { .. })
+            }
             Self::Apply { .. } => true,
             Self::Fetch { .. }
             | Self::Copy { .. }
             | Self::Compare { .. }
             | Self::Offer { .. }
             | Self::Summarize(_)
+            | Self::Query(_)
             | Self::Cancel { .. }
             | Self::Probe => false,
         }

@@ -35,6 +35,7 @@ mod provisional;
 mod pull;
 mod replied;
 mod room;
+mod steady;
 mod suspect;
 mod sweep;
 mod transfer_request;
@@ -55,6 +56,7 @@ pub use message::{
 pub use metadata::{Heritage, ReplicaMetadata};
 pub use pull::PullState;
 pub use room::{Pressure, Room};
+pub(crate) use steady::{SoleChange, SoleDecision};
 
 pub use crate::provenance::{Checkpoint, Provenance};
 pub use crate::replica_counts::ReplicaCounts;
@@ -71,6 +73,7 @@ use crate::actor::{Actor, Instant, Now, Outbox, Wall, earliest};
 use crate::app::{Apps, Effects};
 use crate::change::{Batch, ChangeRequest, Snapshot, Step};
 use crate::entry::Entry;
+use crate::hlc::Stamp;
 use crate::id::{Epoch, NodeId, PartitionId, RequestId, Seat};
 use crate::peer::{PageMarks, Request, Response};
 use crate::rare::{Mark, reached, switched_on};
@@ -125,6 +128,8 @@ pub struct ReplicaStore {
     full: Option<Arc<Groups>>,
     hints: Hints,
     replied: Replied,
+    /// The stamp of the last query.
+    queried: Stamp,
     term: Term,
     displaced: Displaced,
     collector: Collector,
@@ -183,6 +188,7 @@ impl ReplicaStore {
             full: None,
             hints: Hints::default(),
             replied: Replied::default(),
+            queried: Stamp::ZERO,
             term: Term::default(),
             displaced: Displaced::default(),
             collector: Collector::default(),
@@ -306,7 +312,10 @@ impl ReplicaStore {
             }),
             Request::Summarize(request) => self.summarize(now, request, out),
             Request::Change(request) => self.vote(now, (from, id), request, out)?,
-            Request::Forward { .. } | Request::Cancel { .. } | Request::Probe => {
+            Request::Query(_)
+            | Request::Forward { .. }
+            | Request::Cancel { .. }
+            | Request::Probe => {
                 unreachable!("the wiring gives these to others")
             }
         })
@@ -431,6 +440,17 @@ impl ReplicaStore {
         }
     }
 
+    /// Plans what an input has made due.
+    #[inline]
+    fn review(&mut self, now: Now, out: &mut Outbox<Out>) {
+        if !self.checkpointer.is_whole() {
+            self.review_checkpoint(now, out);
+        }
+        self.plan_fence(now);
+        self.acceptor.watch(now);
+        self.listings_end_at = self.listings_end_at.or_else(|| self.next_end_of_listings(now));
+    }
+
     fn next_end_of_listings(&self, now: Now) -> Option<Instant> {
         self.table.keeps_slots().then(|| now.tick + LISTING_PAUSE)
     }
@@ -536,12 +556,7 @@ impl Actor for ReplicaStore {
             In::OldWire(is_spoken) => self.collector.note_old_member(is_spoken),
             In::Drop => self.drop_all(out),
         }
-        if !self.checkpointer.is_whole() {
-            self.review_checkpoint(now, out);
-        }
-        self.plan_fence(now);
-        self.acceptor.watch(now);
-        self.listings_end_at = self.listings_end_at.or_else(|| self.next_end_of_listings(now));
+        self.review(now, out);
     }
 
     fn deadline(&self) -> Option<Instant> {

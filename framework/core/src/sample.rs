@@ -45,6 +45,7 @@ pub enum Note {
 
 impl App for Notes {
     const NAME: &'static str = "notes";
+    const HAS_QUERIES: bool = true;
     type Command = Note;
     type Reply = Option<u64>;
 

@@ -1,4 +1,4 @@
-//! A frame with a single message in it: a batch of one, made and read without a list.
+//! A frame with a single message in it: a batch of one.
 //!
 //! The bytes are identical to a [`crate::Packer`]'s output for one message. The simulator sends
 //! every message this way.
@@ -10,9 +10,12 @@ use prost::length_delimiter_len;
 
 use crate::checksum::{self, CHECKSUM_BYTES};
 use crate::error::WireError;
-use crate::frame::{BATCH, MESSAGES, RawFrame, delimited, opened};
+use crate::frame::{
+    BATCH, COMPACT, MESSAGES, RawFrame, decode_message, delimited, is_message, opened,
+};
 use crate::limits::WireLimits;
-use crate::message::{self, direct::Direct};
+use crate::message;
+use crate::message::compact::{self, Compact};
 use crate::version::WireVersion;
 use crate::walk::fields;
 
@@ -20,16 +23,27 @@ impl RawFrame {
     /// Encodes a frame that holds only `message`, in `version`.
     #[must_use]
     pub fn of(message: Message, version: WireVersion) -> Self {
-        if let Some(direct) = Direct::of(&message, version) {
-            return Self::around(direct.size(), version, |slot| direct.write(slot));
-        }
         let message = message::to_wire(message, version);
-        Self::around(message.encoded_len(), version, |mut slot| {
+        Self::around((MESSAGES, message.encoded_len()), version, |mut slot| {
             message.encode(&mut slot).expect("its room was measured");
         })
     }
 
-    fn around(message_bytes: usize, version: WireVersion, write: impl FnOnce(&mut [u8])) -> Self {
+    /// The same for a link that has agreed on `protocol`, which may be a feature level. `None` if it is not spoken.
+    #[must_use]
+    pub fn under(message: Message, protocol: u32) -> Option<Self> {
+        let version = WireVersion::under(protocol)?;
+        if let Some(it) = Compact::of(&message).filter(|_| protocol >= compact::PROTOCOL_MIN) {
+            return Some(Self::around((COMPACT, it.size()), version, |slot| it.write(slot)));
+        }
+        Some(Self::of(message, version))
+    }
+
+    fn around(
+        (field, message_bytes): (u32, usize),
+        version: WireVersion,
+        write: impl FnOnce(&mut [u8]),
+    ) -> Self {
         let batch_bytes = 1 + length_delimiter_len(message_bytes) + message_bytes;
         let frame_bytes = 1 + length_delimiter_len(batch_bytes) + batch_bytes;
         let extra = if version.has_checksums() { CHECKSUM_BYTES } else { 0 };
@@ -37,7 +51,7 @@ impl RawFrame {
         // Writing into a slice of the right length avoids a capacity check per byte.
         bytes.resize(frame_bytes, 0);
         let mut slot = &mut bytes[..];
-        for (number, length) in [(BATCH, batch_bytes), (MESSAGES, message_bytes)] {
+        for (number, length) in [(BATCH, batch_bytes), (field, message_bytes)] {
             slot.put_u8(delimited(number));
             prost::encode_length_delimiter(length, &mut slot).expect("its room was measured");
         }
@@ -62,13 +76,15 @@ impl RawFrame {
         if number == BATCH {
             for field in fields("a batch", &body) {
                 let field = field?;
-                if field.number == MESSAGES && found.replace(field.payload("a batch")?).is_some() {
+                if is_message(field.number, version) && found.replace(field).is_some() {
                     let what = "messages of a single-message frame";
                     return Err(WireError::TooMany { what, count: 2, count_max: 1 });
                 }
             }
         }
-        let at = found.ok_or(WireError::Missing { what: "a frame's only message" })?;
-        message::decode(body.slice(at), limits)
+        let field = found.ok_or(WireError::Missing { what: "a frame's only message" })?;
+        let mut messages = Vec::with_capacity(1);
+        decode_message(&body, field, limits, &mut messages)?;
+        Ok(messages.remove(0))
     }
 }

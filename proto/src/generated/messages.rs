@@ -96,6 +96,10 @@ pub struct Goodbye {
 pub struct Batch {
     #[prost(message, repeated, tag = "1")]
     pub messages: ::prost::alloc::vec::Vec<Message>,
+    /// From protocol 7 on: frequent messages with fixed headers (`src/message/compact.rs`). They stand among the others, and the
+    /// order of all is that of their bytes.
+    #[prost(bytes = "bytes", repeated, tag = "2")]
+    pub compact: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
 }
 /// A piece of the encoding of one Message that is too large for a frame of its own.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -121,7 +125,7 @@ pub struct Message {
     pub request_id: u64,
     #[prost(
         oneof = "message::Body",
-        tags = "3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 64, 65, 66, 67, 68"
+        tags = "3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 64, 65, 66, 67, 68"
     )]
     pub body: ::core::option::Option<message::Body>,
 }
@@ -176,6 +180,11 @@ pub mod message {
         Lacking(super::Lacking),
         #[prost(message, tag = "25")]
         Voted(::prost::alloc::boxed::Box<super::Voted>),
+        /// From protocol 7 on: a list of queries, and one of their answers, as in a compact message.
+        #[prost(bytes, tag = "26")]
+        Queries(::prost::bytes::Bytes),
+        #[prost(bytes, tag = "27")]
+        Queried(::prost::bytes::Bytes),
         /// Words, which need no response, from here on.
         #[prost(message, tag = "64")]
         Leaving(super::Leaving),
@@ -713,6 +722,9 @@ pub struct Propose {
     pub previous: ::core::option::Option<::prost::alloc::boxed::Box<Writes>>,
     #[prost(message, optional, tag = "4")]
     pub batch: ::core::option::Option<Writes>,
+    /// From protocol 7 on, and only with `previous_number`: further records of the batch, each with a splice for its value.
+    #[prost(message, repeated, tag = "5")]
+    pub splices: ::prost::alloc::vec::Vec<Entry>,
 }
 /// To Change.
 #[derive(Clone, PartialEq, ::prost::Message)]

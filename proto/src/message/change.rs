@@ -5,10 +5,11 @@ use std::sync::Arc;
 use peer_ring_core::actor::Wall;
 use peer_ring_core::change::{
     Ballot, Batch, ChangeRequest, Check, Checked, Previous, ReadVote, Receipt, Relayed, Slot,
-    Snapshot, Step, Ticket, Vote, Voted,
+    Snapshot, Spliced, Step, Ticket, Vote, Voted,
 };
 use peer_ring_core::hlc::Stamp;
 use peer_ring_core::id::{Epoch, NodeId};
+use peer_ring_core::peer::Entry;
 use peer_ring_core::quorum::REPLICAS_MAX;
 use peer_ring_core::replica::Watermark;
 
@@ -37,7 +38,18 @@ impl From<ChangeRequest> for wire::Change {
                     Previous::Batch(batch) => (0, Some(Box::new(into_batch(batch)))),
                 };
                 let (slot, batch) = (Some(slot.into()), Some(into_batch(batch)));
-                WireStep::Propose(wire::Propose { slot, previous_number, previous, batch })
+                let splices = Vec::new();
+                WireStep::Propose(wire::Propose { slot, previous_number, previous, batch, splices })
+            }
+            Step::Splice { slot, previous, batch } => {
+                let Spliced { rest, splices } = Arc::unwrap_or_clone(batch);
+                WireStep::Propose(wire::Propose {
+                    slot: Some(slot.into()),
+                    previous_number: previous.number,
+                    previous: None,
+                    batch: Some(rest.into()),
+                    splices: into_entries(splices),
+                })
             }
             Step::Decide(slot) => WireStep::Decide(slot.into()),
         };
@@ -57,18 +69,49 @@ impl TryFrom<wire::Change> for ChangeRequest {
                 let reads = reads.into_iter().map(from_held).collect();
                 Step::Check(Arc::new(Check { reads, bases: from_entries(bases), fence }))
             }
-            WireStep::Propose(wire::Propose { slot, previous_number, previous, batch }) => {
+            WireStep::Propose(wire::Propose {
+                slot,
+                previous_number,
+                previous,
+                batch,
+                splices,
+            }) => {
                 let slot = from_slot(slot);
                 let previous = match previous {
                     Some(batch) => Previous::Batch(Arc::new((*batch).try_into()?)),
                     None => Previous::Slot(Slot { number: previous_number, ..slot }),
                 };
-                let batch = Arc::new(batch.unwrap_or_default().try_into()?);
-                Step::Propose { slot, previous, batch }
+                proposal(
+                    slot,
+                    previous,
+                    batch.unwrap_or_default().try_into()?,
+                    from_entries(splices),
+                )?
             }
             WireStep::Decide(slot) => Step::Decide(from_slot(Some(slot))),
         };
         Ok(Self { partition: partition(change.partition)?, n: count(change.n)?, step })
+    }
+}
+
+/// The step that proposes `rest` and `splices`.
+#[inline]
+pub(super) fn proposal(
+    slot: Slot,
+    previous: Previous,
+    rest: Batch,
+    splices: Vec<Entry>,
+) -> Result<Step, WireError> {
+    match previous {
+        previous if splices.is_empty() => {
+            Ok(Step::Propose { slot, previous, batch: Arc::new(rest) })
+        }
+        Previous::Slot(previous) => {
+            Ok(Step::Splice { slot, previous, batch: Arc::new(Spliced { rest, splices }) })
+        }
+        Previous::Batch(_) => {
+            Err(WireError::Missing { what: "the slot before a proposal with splices" })
+        }
     }
 }
 

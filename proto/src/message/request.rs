@@ -52,6 +52,7 @@ impl From<Request> for WireBody {
                 partition: partition.0.into(),
                 held: held.into_iter().map(into_held).collect(),
             }),
+            Request::Query(queries) => Self::Queries(super::compact::queries_to_bytes(&queries)),
             Request::Change(change) => Self::Change(change.into()),
             Request::Forward {
                 app,

@@ -20,6 +20,7 @@ impl From<Response> for WireBody {
             Response::Executed { reply, seen, vote } => {
                 Self::Executed(wire::Executed { reply, seen, vote: into_read_vote(vote) })
             }
+            Response::Queried(answers) => Self::Queried(super::compact::answers_to_bytes(&answers)),
             Response::Voted(voted) => Self::Voted(Box::new((*voted).into())),
             Response::Superseded { by, reply, seen } => Self::Superseded(wire::Superseded {
                 epoch: by.epoch.0,

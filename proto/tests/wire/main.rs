@@ -4,7 +4,7 @@
 mod arbitrary;
 mod changes;
 mod checksums;
-mod direct;
+mod compact;
 mod flight;
 mod generated;
 mod golden;

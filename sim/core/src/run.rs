@@ -163,6 +163,7 @@ struct Runner<'a, S: Subject> {
     timetable: Timetable,
     memory: S::Memory,
     services: AnyServices,
+    clock_waits: prompt::ClockWaits,
 }
 
 /// A snapshot of a run's progress.
@@ -207,6 +208,7 @@ impl<'a, S: Subject> Runner<'a, S> {
             timetable: Timetable::new(plan.faults.clone()),
             memory: S::Memory::default(),
             services,
+            clock_waits: prompt::ClockWaits::default(),
         }
     }
 
@@ -454,6 +456,7 @@ impl<'a, S: Subject> Runner<'a, S> {
         self.world.dropped().check()?;
         self.world.orders().check()?;
         self.world.check_steps()?;
+        self.clock_waits.see(self.world.now().at, rare::times(Mark::ExpiryWaits));
         match happening {
             Happening::Alarm(alarm) if alarm >= TIMETABLE_ALARMS => {
                 self.timetable.take_alarm(alarm - TIMETABLE_ALARMS, &mut self.world);
@@ -463,7 +466,14 @@ impl<'a, S: Subject> Runner<'a, S> {
                 if let Some(over) =
                     self.clients.take_alarm(alarm, &mut self.memory, &mut self.world)
                 {
-                    check_prompt(self.subject, self.plan, &self.world, &over, None)?;
+                    check_prompt(
+                        self.subject,
+                        self.plan,
+                        &self.world,
+                        &over,
+                        None,
+                        self.clock_waits,
+                    )?;
                 }
             }
             Happening::About(activity) => self.timetable.take_activity(activity, &mut self.world),
@@ -481,7 +491,14 @@ impl<'a, S: Subject> Runner<'a, S> {
                 let ended = self.clients.take_reply(caller, &result, &mut self.world);
                 if let Some(over) = ended {
                     let failure = result.as_ref().err();
-                    check_prompt(self.subject, self.plan, &self.world, &over, failure)?;
+                    check_prompt(
+                        self.subject,
+                        self.plan,
+                        &self.world,
+                        &over,
+                        failure,
+                        self.clock_waits,
+                    )?;
                     let (settings, memory) = (&self.plan.settings, &mut self.memory);
                     self.subject.acknowledged(settings, memory, &self.world, over.entry)?;
                 }
@@ -529,6 +546,7 @@ fn check_prompt<S: Subject>(
     world: &World,
     over: &FinishedCall<'_, S>,
     failure: Option<&Failure>,
+    clock_waits: prompt::ClockWaits,
 ) -> Result<(), Violation> {
     let FinishedCall { entry, key, plan: asked, has_one_request } = *over;
     let (node, invoked) = (entry.node, entry.invoked.at);
@@ -536,7 +554,8 @@ fn check_prompt<S: Subject>(
     // A forced rare branch may delay a command or make it fail.
     let is_calm = plan.switches.is_empty();
     let may_wait = !has_one_request || subject.may_wait(&entry.call);
-    if is_soon && failure.is_none() || !is_calm || may_wait {
+    let has_waited = clock_waits.were_seen_after(invoked) && world.clocks_differ();
+    if is_soon && failure.is_none() || !is_calm || may_wait || has_waited {
         return Ok(());
     }
     let timeout = plan.patience.timeout;

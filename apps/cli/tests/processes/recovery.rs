@@ -337,10 +337,11 @@ fn a_survivor_amid_a_repair_goes_back_to_its_checkpoint_also_after_a_restart() {
         cluster.kill(0);
         fill(&cluster, &"new".repeat(30));
         cluster.launch(0);
+        // A read of a majority would run at the proposer alone.
         until("a read repairs one key", PATIENCE, || {
             cluster
                 .client(0)
-                .get("/v1/kv/default/%7Bt%7D5999")
+                .get("/v1/kv/default/%7Bt%7D5999?r=3")
                 .is_some_and(|it| it.body.starts_with("new"))
         });
         (0..3).for_each(|at| cluster.kill(at));

@@ -75,6 +75,8 @@ impl App for Kv {
     const UNPLACED: Option<&'static [u8]> = Some(&request_id::FORMER_IDS);
     const ANNOUNCED: Option<&'static [u8]> = Some(&history::UPDATES);
     const ANNOUNCED_VALUES: Option<&'static [u8]> = Some(&MARK);
+    // Only a namespace that cannot be agreed takes led writes.
+    const HAS_QUERIES: bool = true;
 
     peer_ring_core::compile_codec_once!();
 
@@ -171,6 +173,7 @@ impl App for Kv {
             | Action::Clear { .. }
             | Action::ClearAll { .. } => plan.reconciled_by_app(),
             Action::Redis(_) if !writes => plan,
+            Action::Redis(program) if program.only_reads() => Plan { need, ..Plan::query(n) },
             Action::Change { .. } | Action::Redis(_) => Plan::new(Kind::Change, n, need),
             Action::History { .. } => Plan::change(n),
             Action::Collection(call) => call.plan(plan),

@@ -38,7 +38,7 @@ pub(crate) use run::Ran;
 #[doc(hidden)]
 pub use {
     error::CommandError,
-    op::{Call, ExpireIf, KeyOp, Op, SetOp, TRANSACTION, position},
+    op::{Call, ExpireIf, KeyOp, Op, PIPELINE, SetOp, TRANSACTION, position},
     query::Query,
     watch::{Watched, WatchedState},
     words::Words,

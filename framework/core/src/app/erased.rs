@@ -53,6 +53,11 @@ pub trait ErasedApp: Send {
         None
     }
 
+    /// See [`App::HAS_QUERIES`].
+    fn has_queries(&self) -> bool {
+        false
+    }
+
     /// See [`App::namespace_of_record`].
     fn namespace_of_record<'k>(&self, _: &'k [u8]) -> Option<&'k str> {
         None
@@ -190,6 +195,10 @@ impl<A: App> ErasedApp for A {
 
     fn unplaced(&self) -> Option<&'static [u8]> {
         A::UNPLACED
+    }
+
+    fn has_queries(&self) -> bool {
+        A::HAS_QUERIES
     }
 
     fn namespace_of_record<'k>(&self, key: &'k [u8]) -> Option<&'k str> {
@@ -466,6 +475,18 @@ impl Apps {
         prefixes.sort_unstable();
         prefixes.dedup_by(|longer, shorter| longer.starts_with(shorter));
         prefixes
+    }
+
+    /// The namespaces that have records of a cache.
+    pub(crate) fn cached_namespaces(&self) -> Vec<NamespaceId> {
+        let prefixes = self.cache_prefixes();
+        let all = prefixes.iter().filter_map(|prefix| Some(self.namespace_of(prefix)?.0));
+        all.collect::<BTreeSet<_>>().into_iter().collect()
+    }
+
+    /// The apps that [have queries](App::HAS_QUERIES).
+    pub(crate) fn with_queries(&self) -> Vec<AppId> {
+        self.each.iter().filter(|(_, app)| app.has_queries()).map(|(id, _)| *id).collect()
     }
 
     /// Whether any app [has sloppy writes](App::has_sloppy_writes).

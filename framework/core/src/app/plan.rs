@@ -81,6 +81,20 @@ impl Plan {
         Self::new(Kind::Change, n, Need::Majority)
     }
 
+    /// As [`Plan::change`], for a command that cannot write. If its app [has queries](crate::app::App::HAS_QUERIES), it usually
+    /// runs at the proposer alone, with no proposal and no disk write.
+    #[must_use]
+    pub fn query(n: u8) -> Self {
+        // A change has only one reply, so this has no other meaning. Earlier releases run it as any change.
+        Self::change(n).reconciled_by_app()
+    }
+
+    /// Whether it is that of [`Plan::query`].
+    #[inline]
+    pub(crate) fn is_query(&self) -> bool {
+        self.kind == Kind::Change && self.reconcile == Reconcile::App
+    }
+
     /// As [`Plan::change`], and replies when `w` of `n` replicas hold the writes, if that is more than
     /// a majority.
     ///

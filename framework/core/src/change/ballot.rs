@@ -31,6 +31,11 @@ impl Ballot {
         Epoch(self.0 >> (ROUND_BITS + OWNER_BITS))
     }
 
+    /// The position of its owner in that layout.
+    pub(crate) fn position(self) -> usize {
+        (self.0 % (1 << OWNER_BITS)) as usize
+    }
+
     fn round(self) -> u64 {
         self.0 >> OWNER_BITS & ROUND_MAX
     }
@@ -38,7 +43,7 @@ impl Ballot {
 
 impl fmt::Display for Ballot {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{}.{}", self.epoch(), self.round(), self.0 % (1 << OWNER_BITS))
+        write!(f, "{}.{}.{}", self.epoch(), self.round(), self.position())
     }
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::actor::Wall;
-use crate::change::{Ballot, Batch, Slot, Ticket};
+use crate::change::{Ballot, Batch, Slot, Spliced, Ticket};
 use crate::entry::Entry;
 use crate::id::PartitionId;
 use crate::record::Freshness;
@@ -38,6 +38,15 @@ pub enum Step {
         previous: Previous,
         /// The batch.
         batch: Arc<Batch>,
+    },
+    /// As [`Step::Propose`], with [splices](Spliced). Only under a [finalized](crate::ring::Ring::is_finalized) ring.
+    Splice {
+        /// Its slot.
+        slot: Slot,
+        /// The last decided slot, which is of the same ballot.
+        previous: Slot,
+        /// The batch.
+        batch: Arc<Spliced>,
     },
     /// The batch in this slot is decided. There is no answer.
     Decide(Slot),
@@ -85,7 +94,8 @@ pub enum Vote {
     /// To [`Step::Prepare`] and [`Step::Propose`]: this ballot is promised to another proposer. If it is the proposer's
     /// own ballot, the batch has a write below the acceptor's fence.
     Outbid(Ballot),
-    /// To [`Step::Propose`]: the acceptor does not have the previous slot, and needs its records.
+    /// To [`Step::Propose`]: the acceptor does not have the previous slot, and needs its records. To [`Step::Splice`]: or it
+    /// lacks the base of a splice.
     Behind,
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::actor::Wall;
-use crate::change::{Ballot, Check, Slot};
+use crate::change::{Ballot, Check, Slot, Splicing};
 use crate::entry::Entry;
 use crate::hlc::Stamp;
 use crate::id::AppId;
@@ -51,6 +51,8 @@ pub struct Job {
     pub newer: Vec<Entry>,
     /// Whether an earlier job was not decided, so that the apps' own fields may be ahead.
     pub is_after_failure: bool,
+    /// Which of the writes are to travel as splices.
+    pub splicing: Splicing,
 }
 
 /// One command of a [`Job`].
@@ -74,6 +76,8 @@ pub struct Computed {
     pub results: Vec<Ran>,
     /// The records written, in key order.
     pub writes: Vec<Entry>,
+    /// Some of them again, each with a [splice](crate::change::Spliced) for its value.
+    pub splices: Vec<Entry>,
     /// The latest stamp used.
     pub latest: Stamp,
     /// The reads that a majority must confirm.

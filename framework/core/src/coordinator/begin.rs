@@ -22,7 +22,7 @@ impl Coordinator {
         now: Now,
         client: Client,
         ask: Ask,
-        Handed { stamp: given, change }: Handed,
+        Handed { stamp: given, change, silent }: Handed,
         ring: &Ring,
         out: &mut Outbox<Out>,
     ) {
@@ -62,6 +62,7 @@ impl Coordinator {
             was_early: false,
             late: Replicas::default(),
             first_reply: None,
+            silent,
             stage: Stage::ExecuteAndReplicate,
         });
         if is_new && self.view.health.has_old_wire() {

@@ -197,7 +197,8 @@ impl Coordinator {
             command: Bytes::new(),
             timeout: SETTLE_TIMEOUT,
         };
-        let handed = Handed { stamp: None, change: Some(Relayed { ticket: None, detours: 0 }) };
+        let handed =
+            Handed { change: Some(Relayed { ticket: None, detours: 0 }), ..Handed::default() };
         self.take(now, Client::Caller(CallerId::NOBODY), ask, handed, out);
     }
 
@@ -215,7 +216,8 @@ impl Coordinator {
             (ticket, Command { app: op.app, bytes: op.command.clone(), is_mixed, is_plain })
         };
         let change = op.ticket().map(command);
-        let waiting = Waiting { id: self.id_for(&op), deadline: op.deadline, change };
+        let has_caller = op.client != Client::Caller(CallerId::NOBODY);
+        let waiting = Waiting { id: self.id_for(&op), deadline: op.deadline, change, has_caller };
         let register = self.register_of(&op);
         op.enter(Stage::Propose);
         self.keep(waiting.id, op);

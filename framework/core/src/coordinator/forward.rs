@@ -159,6 +159,7 @@ impl Coordinator {
             | Response::Summarized(_)
             | Response::Lacking { .. }
             | Response::Voted(_)
+            | Response::Queried(_)
             | Response::Alive { .. } => Verdict::Wait,
         }
     }

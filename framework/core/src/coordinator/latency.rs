@@ -83,12 +83,17 @@ impl Coordinator {
     /// The longest wait for an owner of `op` that needs so many `round_trips` to answer. A setting other than the default stands.
     #[inline]
     pub(super) fn hedge_after_max(&self, op: &Op, round_trips: u32) -> Duration {
+        self.hedge_among(op.owners(), round_trips)
+    }
+
+    /// The same for one of `owners`.
+    #[inline]
+    pub(super) fn hedge_among(&self, owners: &[Seat], round_trips: u32) -> Duration {
         let is_set = self.settings.hedge_after_max != Settings::default().hedge_after_max;
         if is_set {
             return self.settings.hedge_after_max;
         }
-        self.settings.hedge_after_max
-            + self.view.health.round_trip_of_most(op.owners()) * round_trips
+        self.settings.hedge_after_max + self.view.health.round_trip_of_most(owners) * round_trips
     }
 
     /// Records that a write to the local disk took `time`.

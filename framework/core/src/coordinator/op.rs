@@ -99,6 +99,8 @@ pub struct Op {
     pub late: Replicas,
     /// What a write has found under its first stamp. See `first_reply.rs`.
     pub first_reply: Option<Bytes>,
+    /// The owner that has left its query unanswered, and since when. That time counts towards the wait for a proposer.
+    pub silent: Option<(Seat, Instant)>,
     pub stage: Stage,
 }
 
@@ -380,18 +382,23 @@ impl Op {
 
     /// The failure of a command rejected by every replica that could have run it.
     pub fn refused(&self, refusal: Refusal) -> Failure {
-        match refusal {
-            Refusal::Recovering => Failure::PrimaryBlank { partition: self.partition.0 },
-            Refusal::UnknownApp => Failure::UnknownApp { app: self.app.0 },
-            Refusal::BadCommand => Failure::BadCommand,
-            Refusal::UnreadableRecord => Failure::UnreadableRecord,
-            Refusal::Panicked => Failure::Panicked,
-            Refusal::Overloaded => Failure::Overloaded,
-            Refusal::OutOfMemory => Failure::OutOfMemory { may_have_happened: false },
-            Refusal::NotReady => Failure::NotReady,
-            Refusal::NotOwner | Refusal::NotPrimary | Refusal::WrongEpoch | Refusal::Behind => {
-                Failure::WrongEpoch { may_have_happened: false }
-            }
+        refused(refusal, self.partition, self.app)
+    }
+}
+
+/// The failure of a command of `app` that every replica of `partition` has rejected.
+pub fn refused(refusal: Refusal, partition: PartitionId, app: AppId) -> Failure {
+    match refusal {
+        Refusal::Recovering => Failure::PrimaryBlank { partition: partition.0 },
+        Refusal::UnknownApp => Failure::UnknownApp { app: app.0 },
+        Refusal::BadCommand => Failure::BadCommand,
+        Refusal::UnreadableRecord => Failure::UnreadableRecord,
+        Refusal::Panicked => Failure::Panicked,
+        Refusal::Overloaded => Failure::Overloaded,
+        Refusal::OutOfMemory => Failure::OutOfMemory { may_have_happened: false },
+        Refusal::NotReady => Failure::NotReady,
+        Refusal::NotOwner | Refusal::NotPrimary | Refusal::WrongEpoch | Refusal::Behind => {
+            Failure::WrongEpoch { may_have_happened: false }
         }
     }
 }

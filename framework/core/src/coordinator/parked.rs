@@ -46,6 +46,8 @@ impl Coordinator {
         }
         self.unconfirmed.see(&self.view.health, out);
         self.contacts.retain(|seat| self.view.health.knows(seat));
+        self.queries.retain(|seat| self.view.health.knows(seat));
+        self.review_short_cuts();
         self.tell_proposers(now, proposers::In::View(self.view.clone()));
         let Some(ring) = self.view.ring.clone() else {
             return;

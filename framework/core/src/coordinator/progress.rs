@@ -68,6 +68,9 @@ impl Coordinator {
         }
         let Some(mut op) = self.remove(id) else {
             self.unconfirmed.answered(id, from, &response, out);
+            if let Response::Refused(_) = response {
+                self.lose_queries(now, (from, Some(id)), out);
+            }
             return reached(Mark::AnswerLate);
         };
         let Some(mut index) = op.index_of(from) else {
@@ -107,6 +110,7 @@ impl Coordinator {
     ) {
         let Some(mut op) = self.remove(id) else {
             self.tell_proposers(now, proposers::In::Undelivered { to, id });
+            self.lose_queries(now, (to, Some(id)), out);
             return self.unconfirmed.undelivered(id, to, out);
         };
         let Some(index) = op.index_of(to) else {
@@ -146,6 +150,7 @@ impl Coordinator {
             reached(Mark::LinkLostUnderWay);
             self.undelivered(now, seat, id, true, out);
         }
+        self.lose_queries(now, (seat, None), out);
     }
 
     pub(super) fn settle(

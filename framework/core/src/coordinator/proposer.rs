@@ -22,12 +22,15 @@ use std::time::Duration;
 use bytes::Bytes;
 use smallvec::SmallVec;
 
-use crate::actor::{Instant, Now, Outbox};
-use crate::change::{Ballot, Batch, Previous, Receipts, Slot, Snapshot, Step, TaskResult, Vote};
+use crate::actor::{Instant, Now, Outbox, Wall};
+use crate::change::{
+    Ballot, Batch, Previous, Receipts, Slot, Snapshot, Spliced, Step, TaskResult, Vote,
+};
 use crate::coordinator::begin::replicas_of;
 use crate::coordinator::latency::Patience;
 use crate::coordinator::proposers::{Out, Outcome, RegisterId, Waiting};
 use crate::entry::Entry;
+use crate::hlc::Stamp;
 use crate::id::{Epoch, NodeId, RequestId, RequestIds, Seat};
 use crate::peer::Response;
 use crate::quorum::{Need, Quorums, Replicas, Tally};
@@ -48,6 +51,7 @@ pub(super) struct Context<'a> {
     pub node: NodeId,
     pub health: &'a Health,
     pub patience: Patience,
+    pub takes_short_cuts: bool,
     pub ids: &'a mut RequestIds,
     pub out: &'a mut Outbox<Out>,
 }
@@ -81,7 +85,7 @@ pub(super) struct Proposer {
 }
 
 /// What a proposer knows while it has a ballot.
-struct Term {
+pub(super) struct Term {
     /// The last slot proposed.
     slot: Slot,
     /// The last slot decided under this ballot.
@@ -97,6 +101,22 @@ struct Term {
     held_back: Option<Arc<Batch>>,
     /// The long replies of earlier ballots, if its first batch follows their last slot.
     long_replies: Option<LongReplies>,
+}
+
+impl Term {
+    /// The last decided slot, and the lowest stamp for the batch after it.
+    #[inline]
+    pub fn next(&self, wall: Wall) -> (Slot, Stamp) {
+        (self.decided, Stamp::at(wall).max(self.last.latest.next()))
+    }
+
+    /// Notes that the only acceptor has decided the next slot. Nobody can lack its records.
+    #[inline]
+    pub fn decide_alone(&mut self, latest: Stamp) {
+        self.slot = self.slot.next();
+        self.decided = self.slot;
+        *Arc::make_mut(&mut self.last) = Batch { latest, ..Batch::default() };
+    }
 }
 
 /// What a round is for.
@@ -158,6 +178,19 @@ impl Proposer {
     /// Whether it has a ballot, or is getting one.
     pub fn is_active(&self) -> bool {
         self.term.is_some() || self.round.is_some()
+    }
+
+    /// The last slot decided under its ballot.
+    #[inline]
+    pub fn decided(&self) -> Option<Slot> {
+        self.term.as_ref().map(|term| term.decided)
+    }
+
+    /// Its term, if it is the only acceptor, has nothing to do, and the apps' own fields are as its last batch left them.
+    #[inline]
+    pub fn idle_term(&mut self) -> Option<&mut Term> {
+        let is_idle = self.replicas.len() == 1 && self.round.is_none() && !self.has_failed;
+        self.term.as_mut().filter(|term| is_idle && term.slot == term.decided)
     }
 
     /// The id of the open round, and when that is due.
@@ -357,10 +390,30 @@ impl Proposer {
     }
 
     fn propose(&mut self, batch: Arc<Batch>, cx: &mut Context<'_>) {
+        self.propose_spliced(batch, Vec::new(), cx);
+    }
+
+    /// Proposes `batch`. The first request to each peer has `splices` in place of their records.
+    fn propose_spliced(&mut self, batch: Arc<Batch>, splices: Vec<Entry>, cx: &mut Context<'_>) {
+        let spliced = (!splices.is_empty()).then(|| Arc::new(Spliced::of(&batch, splices)));
         let term = self.term();
         term.slot = term.slot.next();
         let slot = term.slot;
-        self.begin_round(Phase::Propose(slot, batch), cx);
+        let (previous, behind) = (term.decided, term.behind);
+        let Some(spliced) = spliced else {
+            return self.begin_round(Phase::Propose(slot, batch), cx);
+        };
+        let id = self.open_round(Phase::Propose(slot, batch), cx);
+        let whole = behind.and(Replicas::only(self.own));
+        self.send(whole, cx);
+        for index in self.quorums.all().without(whole).iter() {
+            self.request(
+                index,
+                id,
+                Step::Splice { slot, previous, batch: Arc::clone(&spliced) },
+                cx,
+            );
+        }
     }
 
     fn propose_nothing(&mut self, cx: &mut Context<'_>) {

@@ -7,9 +7,9 @@ use ahash::AHashMap;
 use smallvec::SmallVec;
 
 use crate::actor::{Actor, Instant, Now, Outbox, earliest};
-use crate::change::{Batch, Command, Task, TaskResult, Ticket};
+use crate::change::{Batch, Command, Slot, Task, TaskResult, Ticket};
 use crate::coordinator::latency::Patience;
-use crate::coordinator::proposer::{Context, LongReplies, Proposer};
+use crate::coordinator::proposer::{Context, LongReplies, Proposer, Term};
 use crate::entry::Entry;
 use crate::id::{ActorId, NodeId, PartitionId, RequestId, RequestIds, Seat};
 use crate::peer::{Request, Response};
@@ -26,6 +26,8 @@ pub(super) struct Proposers {
     node: NodeId,
     view: View,
     pub patience: Patience,
+    /// See [`Options::takes_short_cuts`](crate::options::Options::takes_short_cuts).
+    pub takes_short_cuts: bool,
     ids: RequestIds,
     proposers: AHashMap<RegisterId, Proposer>,
     /// What the proposers of earlier layouts have left to the next one of their register.
@@ -44,6 +46,8 @@ pub(super) struct Waiting {
     pub deadline: Instant,
     /// `None` if it only waits for a batch to be decided.
     pub change: Option<(Ticket, Command)>,
+    /// Whether anybody gets its reply. A tick has no caller.
+    pub has_caller: bool,
 }
 
 #[derive(Debug)]
@@ -130,6 +134,7 @@ impl Proposers {
             node,
             view: View::default(),
             patience: Patience::default(),
+            takes_short_cuts: false,
             // Far from the ids that the coordinator draws.
             ids: RequestIds::new(actor, NodeId(node.0 ^ 1 << 61)),
             proposers: AHashMap::with_hasher(hasher()),
@@ -160,6 +165,18 @@ impl Proposers {
         self.proposers.get(&register).is_some_and(Proposer::is_active)
     }
 
+    /// The last slot that this node has decided in `register`, if it has a ballot.
+    #[inline]
+    pub fn decided(&self, register: RegisterId) -> Option<Slot> {
+        self.proposers.get(&register)?.decided()
+    }
+
+    /// See [`Proposer::idle_term`].
+    #[inline]
+    pub fn idle_term(&mut self, register: RegisterId) -> Option<&mut Term> {
+        self.proposers.get_mut(&register)?.idle_term()
+    }
+
     /// Lets the proposer of `register` act, and then go on as far as it can.
     fn with(
         &mut self,
@@ -173,7 +190,8 @@ impl Proposers {
         };
         let before = proposer.round().map(|(id, _)| id);
         let (node, health, patience) = (self.node, &*self.view.health, self.patience);
-        let mut context = Context { now, node, health, patience, ids: &mut self.ids, out };
+        let (ids, takes_short_cuts) = (&mut self.ids, self.takes_short_cuts);
+        let mut context = Context { now, node, health, patience, takes_short_cuts, ids, out };
         act(proposer, &mut context);
         proposer.go_on(&mut context);
         let (after, due_at) = proposer.round().unzip();

@@ -218,7 +218,8 @@ impl Coordinator {
         let again = (bytes < BULKY_BYTES).then(|| (now.tick + patience * 2, detours));
         let patience = patience * waits + transfer_time(2 * bytes);
         op.enter(Stage::Relay(Relay { to, patience, again }));
-        op.goes_on_at = Some(now.tick + patience);
+        let silent = op.silent.take().filter(|(seat, _)| *seat == op.seat(to));
+        op.goes_on_at = Some(now.tick.max(silent.map_or(now.tick, |(_, since)| since) + patience));
         self.keep(id, op);
     }
 

@@ -108,6 +108,7 @@ impl Coordinator {
             | Response::Summarized(_)
             | Response::Lacking { .. }
             | Response::Voted(_)
+            | Response::Queried(_)
             | Response::Forwarded(_)
             | Response::Alive { .. }
             | Response::Refused(_) => failed(op, index),

@@ -23,6 +23,7 @@ impl Coordinator {
     pub fn set_apps(&mut self, apps: Apps) {
         self.has_sloppy_writes = apps.have_sloppy_writes();
         self.cache_prefixes = apps.cache_prefixes();
+        self.cached_namespaces = apps.cached_namespaces();
         self.apps = apps;
     }
 

@@ -84,6 +84,7 @@ impl Coordinator {
             | Response::Summarized(_)
             | Response::Lacking { .. }
             | Response::Voted(_)
+            | Response::Queried(_)
             | Response::Forwarded(_)
             | Response::Alive { .. } => false,
         };

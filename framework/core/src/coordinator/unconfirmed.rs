@@ -186,6 +186,7 @@ impl Unconfirmed {
             | Response::Summarized(_)
             | Response::Lacking { .. }
             | Response::Voted(_)
+            | Response::Queried(_)
             | Response::Forwarded(_)
             | Response::Alive { .. } => false,
         };

@@ -20,7 +20,10 @@ impl Coordinator {
     /// Where the command of `client` is; `None` if it has ended.
     #[must_use]
     pub fn whereabouts(&self, client: Client) -> Option<Whereabouts> {
-        let id = *self.clients.get(&client)?;
+        let Some(&id) = self.clients.get(&client) else {
+            let id = self.queries.request_of(client)?;
+            return Some(Whereabouts { detour: None, id, round: None });
+        };
         let op = self.ops.get(&id)?;
         let detour = match op.stage {
             Stage::Repair(_) => Some("repairs stale replicas"),

@@ -174,6 +174,8 @@ fn waits_for(message: &HeldMessage) -> WaitsFor {
             ..
         }) => match response {
             Response::Forwarded(_) | Response::Refused(_) => WaitsFor::Nothing,
+            // A query sees only decided batches, which a majority has persisted. A promise that is not yet persisted confirms less.
+            Response::Queried(_) => WaitsFor::Nothing,
             // It must be ahead of the records that it announces.
             Response::Alive { held_up_ms: 1.., .. } => WaitsFor::Nothing,
             Response::Voted(_) if crate::planted!("promise-before-disk") => WaitsFor::Nothing,

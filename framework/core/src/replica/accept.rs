@@ -7,8 +7,8 @@ use bytes::Bytes;
 
 use crate::actor::{Instant, Now, Outbox, earliest};
 use crate::change::{
-    Accepting, Batch, ChangeRequest, Previous, ReadVote, Register, Registers, Slot, Snapshot, Step,
-    Vote, Voted,
+    Accepting, Batch, ChangeRequest, Previous, ReadVote, Register, Registers, Slot, Snapshot,
+    Spliced, Step, Vote, Voted, splice,
 };
 use crate::entry::Entry;
 use crate::id::{Epoch, RequestId};
@@ -190,9 +190,44 @@ impl ReplicaStore {
                     Accepting::Behind => Vote::Behind,
                 }
             }
+            Step::Splice { slot, previous, batch } => {
+                let previous = Previous::Slot(*previous);
+                let is_new =
+                    self.acceptor.registers.entry(n).judge(*slot, &previous) == Accepting::New;
+                // A proposal that is not new gets its answer whatever its records are.
+                match if is_new { self.rebuild(n, batch) } else { Some(Batch::default()) } {
+                    Some(batch) => {
+                        let step = Step::Propose { slot: *slot, previous, batch: batch.into() };
+                        return self.vote(
+                            now,
+                            (from, id),
+                            &ChangeRequest { partition, n, step },
+                            out,
+                        );
+                    }
+                    None => Vote::Behind,
+                }
+            }
             Step::Decide(_) => unreachable!("a decision is not voted on"),
         };
         Ok(Response::Voted(Voted { partition, n, vote }.into()))
+    }
+
+    /// The whole of a batch, if the base of each splice is at hand. That may be in the batch before, which is not yet applied.
+    fn rebuild(&self, n: u8, batch: &Spliced) -> Option<Batch> {
+        let before = self.acceptor.registers.get(n).and_then(|it| it.undecided.as_deref());
+        let before = before.map_or(&[][..], |batch| &batch.writes);
+        let value = |Entry { key, record }: &Entry| {
+            let edits = record.value.as_ref()?;
+            let accepted = before.binary_search_by(|it| it.key.cmp(key)).ok();
+            let base = match accepted {
+                Some(at) => before[at].record.view(),
+                None => self.table.get(key)?.cached()?,
+            };
+            let base = base.value.filter(|_| splice::is_based_on(edits, base.freshness))?;
+            splice::apply(edits, base, self.apps.record_limits().value_bytes_max)
+        };
+        Some(batch.with_values(batch.splices.iter().map(value).collect::<Option<_>>()?))
     }
 
     /// Applies the batch in `slot`, if this replica has accepted it.
@@ -204,8 +239,9 @@ impl ReplicaStore {
         out: &mut Outbox<Out>,
     ) {
         if self.acceptor.registers.get(n).is_some_and(|register| register.slot == slot) {
-            if from == Origin::Here {
-                self.announce(n, out);
+            let undecided = self.acceptor.registers.get(n).and_then(|it| it.undecided.as_ref());
+            if let Some(batch) = undecided.filter(|_| from == Origin::Here) {
+                self.announce(&batch.writes, out);
             }
             self.apply_undecided(now, n, out);
             self.acceptor.note_step(now, n, from, slot.number);
@@ -259,9 +295,24 @@ impl ReplicaStore {
         Ok(())
     }
 
-    fn announce(&self, n: u8, out: &mut Outbox<Out>) {
-        let batch = self.acceptor.registers.get(n).and_then(|it| it.undecided.as_ref());
-        let writes = batch.map_or(&[][..], |batch| &batch.writes);
+    /// Accepts a batch that needs no other vote, and applies it. The slot before it is applied.
+    #[inline]
+    pub(super) fn accept_decided(
+        &mut self,
+        now: Now,
+        (n, slot): (u8, Slot),
+        batch: &Batch,
+        out: &mut Outbox<Out>,
+    ) -> Result<(), Refusal> {
+        self.note_acceptance(n);
+        self.apply(now, n, batch)?;
+        self.acceptor.change(n).accept(slot, None);
+        self.announce(&batch.writes, out);
+        self.resume_collection(now, out);
+        Ok(())
+    }
+
+    fn announce(&self, writes: &[Entry], out: &mut Outbox<Out>) {
         let by_key = self.apps.announced(writes).map(|(app, records)| (app, records.to_vec()));
         for (app, records) in by_key.chain(self.apps.announced_values(writes)) {
             out.push(Out::Announce { app, records });

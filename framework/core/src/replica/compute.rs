@@ -4,10 +4,10 @@ use bytes::Bytes;
 
 use crate::actor::{Now, Outbox};
 use crate::app::{Grant, seen};
-use crate::change::{Command, Computed, Job, Ran, Task, TaskResult};
+use crate::change::{Command, Computed, Job, Ran, Splicing, Task, TaskResult};
 use crate::entry::Entry;
 use crate::rare::{Mark, reached};
-use crate::record::Version;
+use crate::record::{Record, Version};
 use crate::refusal::Refusal;
 use crate::replica::execute::Run;
 use crate::replica::page::Page;
@@ -62,7 +62,7 @@ impl ReplicaStore {
             self.apps = self.spare_apps.clone();
         }
         let fence = self.collector.heard().fence;
-        let mut version = Version { stamp: job.version.stamp.max(fence.stamp), ..job.version };
+        let mut version = self.past_fence(job.version);
         let (mut computed, mut bytes) = (Computed::default(), 0);
         computed.is_ahead = self.is_ahead_of(n);
         // Most batches have one command. Growing would allocate for four, and the last batch stays in memory.
@@ -94,7 +94,19 @@ impl ReplicaStore {
         let slot = if computed.is_ahead { job.previous.next() } else { job.previous }.next();
         let lowest = computed.writes.iter().map(|it| it.record.freshness.version).min();
         self.acceptor.registers.entry(n).computed = lowest.map(|lowest| (slot, lowest));
+        computed.splices = self.splices(job.splicing, &computed.writes);
         Ok(computed)
+    }
+
+    /// The splices for `writes`. Where values are evicted, an acceptor would often have to read the base from its disk.
+    fn splices(&self, splicing: Splicing, writes: &[Entry]) -> Vec<Entry> {
+        let splice = |Entry { key, record }: &Entry| {
+            let value = record.value.as_ref().filter(|value| splicing.tries(value))?;
+            let base = self.table.get(key).filter(|_| !self.checkpointer.evicts)?.cached()?;
+            let value = Some(splicing.splice((base.freshness, base.value?), value)?);
+            Some(Entry { key: key.clone(), record: Record { freshness: record.freshness, value } })
+        };
+        writes.iter().filter_map(splice).collect()
     }
 
     /// Runs one command, and adds its effects to `computed`. Returns its reply, and the bytes added.

@@ -105,10 +105,8 @@ impl ReplicaStore {
         leader: Leader,
         out: &mut Outbox<Out>,
     ) -> Result<ExecutedAndReplicated, NotDone> {
-        let past_fence =
-            Version { stamp: stamp.stamp.max(self.collector.heard().fence.stamp), ..stamp };
         let grant = match leader {
-            Leader::Primary | Leader::Owner => Grant::ExecuteAndReplicate(past_fence),
+            Leader::Primary | Leader::Owner => Grant::ExecuteAndReplicate(self.past_fence(stamp)),
             Leader::Writer => Grant::WriteBehind(stamp),
         };
         let wants_seen = leader == Leader::Primary;
@@ -133,6 +131,12 @@ impl ReplicaStore {
         self.merge(&records, Watermark::NONE)?;
         let retired = std::mem::take(&mut self.effects.retired);
         Ok(ExecutedAndReplicated { reply, records, read, retired, latest: self.effects.latest })
+    }
+
+    /// `version`, with a stamp that is not below the fence.
+    #[inline]
+    pub(super) fn past_fence(&self, version: Version) -> Version {
+        Version { stamp: version.stamp.max(self.collector.heard().fence.stamp), ..version }
     }
 
     pub(super) fn run(

@@ -308,6 +308,11 @@ impl ReplicaPlace {
         self.ring.as_ref().is_some_and(is_primary)
     }
 
+    /// The identity of its node's data.
+    pub fn node(&self) -> NodeId {
+        self.node
+    }
+
     /// Its ring.
     pub fn ring(&self) -> Option<&Ring> {
         self.ring.as_deref()

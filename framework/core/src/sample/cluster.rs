@@ -12,6 +12,7 @@ use crate::coordinator;
 use crate::failure::Failure;
 use crate::handoff::transfer;
 use crate::id::{ActorId, CallerId, NodeId, PartitionId, Seat};
+use crate::options::Options;
 use crate::peer::{Body, Message};
 use crate::reconfiguration::node_status::Report;
 use crate::replica::Loss;
@@ -31,6 +32,8 @@ pub struct Cluster {
     pub wire: VecDeque<Packet>,
     /// The bounds of transfers at nodes that are started from now on.
     pub transfers: transfer::Settings,
+    /// The options in the views from now on.
+    pub options: Options,
     /// The shards' reports, each with its node's seat.
     pub reports: Vec<(Seat, Report)>,
     /// The identity of each node.
@@ -91,6 +94,7 @@ impl Cluster {
         let mut cluster = Self {
             ring: sample::ring_from(partitions, 3, ids.collect()),
             transfers,
+            options: Options::default(),
             reports: Vec::new(),
             now: Now { wall: Wall(1_000_000), ..Now::default() },
             wire: VecDeque::new(),
@@ -178,7 +182,8 @@ impl Cluster {
             state: PeerState::Alive,
             id: Some(member.id),
         };
-        let health = Arc::new(Health::new(self.ring.members().iter().map(line).collect()));
+        let health = Health::new(self.ring.members().iter().map(line).collect());
+        let health = Arc::new(health.with_options(self.options.clone()));
         let view = View { ring: Some(Arc::clone(&self.ring)), health };
         for index in 0..self.nodes[&seat].shards.len() {
             self.tell(seat, index, ShardIn::View(view.clone()));

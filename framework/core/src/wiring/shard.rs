@@ -11,6 +11,7 @@ mod pulls;
 mod repartition;
 mod replicas;
 mod route;
+mod steady;
 mod ticks;
 
 use std::collections::{BTreeSet, VecDeque};
@@ -20,6 +21,7 @@ pub use progress::Owned;
 
 use crate::actor::{Actor, Instant, Now, Outbox, earliest};
 use crate::app::Apps;
+use crate::change::Query;
 use crate::coordinator::{self, Abandon, Coordinator};
 use crate::handoff::exchange::{self, Exchange};
 use crate::handoff::incoming::{self, IncomingHandoff};
@@ -96,6 +98,8 @@ pub struct Shard {
 /// One message from an inner actor to another.
 enum Step {
     Coordinator(coordinator::In),
+    /// A peer's request.
+    Queries((Seat, RequestId), Vec<Query>),
     Replica(PartitionId, replica::In),
     IncomingHandoff(incoming::In),
     OutgoingHandoff(outgoing::In),

@@ -9,6 +9,7 @@ mod hints;
 mod memory;
 mod moving;
 mod split;
+mod steady;
 mod storm;
 mod suspects;
 

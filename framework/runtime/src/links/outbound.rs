@@ -8,13 +8,13 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 
+use futures::stream::BoxStream;
 use futures::{Stream, StreamExt};
 use peer_ring_core::failure::Failure;
 use peer_ring_core::peer::{Body, Message, Refusal, Response};
 use peer_ring_core::ring::LOG_WIRE_MIN;
 use peer_ring_proto::{Frame, PackError, Packer, QueueLimits, RawFrame, WireLimits, WireVersion};
 
-use crate::links::Inbound;
 use crate::lock::lock;
 
 /// The first protocol whose nodes read by [`for_stored_keys`].
@@ -72,7 +72,8 @@ impl Outbound {
         let (mut queue, version) = (lock(&self.0), spoken(protocol));
         queue.packer.speak(version);
         if protocol >= STORED_KEYS_PROTOCOL_MIN {
-            queue.packer = Packer::new(&for_stored_keys(&queue.limits), version, queue.room);
+            queue.packer =
+                Packer::new(&for_stored_keys(&queue.limits), version, queue.room).under(protocol);
         }
         (queue.version, queue.protocol) = (version, protocol);
     }
@@ -146,6 +147,7 @@ fn refusal_of(message: &Message) -> Option<Message> {
     };
     let response = match response {
         Response::Executed { .. }
+        | Response::Queried(_)
         | Response::Fetched { .. }
         | Response::Copied { .. }
         | Response::Summarized(_) => Response::Refused(Refusal::Overloaded),
@@ -182,7 +184,10 @@ pub struct FramesGuard(Outbound);
 impl FramesGuard {
     /// Makes the frames end when `inbound` is dropped. Otherwise the stream would stay open with no reader, and the peer
     /// would treat it as a live link.
-    pub(super) fn tied_to(self, mut inbound: Inbound) -> Inbound {
+    pub(super) fn tied_to<T: 'static>(
+        self,
+        mut inbound: BoxStream<'static, T>,
+    ) -> BoxStream<'static, T> {
         let poll = move |context: &mut Context<'_>| {
             let _end = &self;
             inbound.poll_next_unpin(context)

@@ -76,13 +76,15 @@ pub(super) fn name_of(request: &Request) -> Option<&'static str> {
     Some(match request {
         Request::Execute(execute) if execute.stamp.is_some() => "write",
         Request::Execute(_) => "read",
+        Request::Query(queries) if queries.iter().all(|it| it.command.is_none()) => "confirm",
+        Request::Query(_) => "read",
         Request::Apply { .. } => "apply",
         Request::Fetch { .. } => "fetch",
         Request::Forward { .. } => "forward",
         Request::Change(change) => match change.step {
             Step::Prepare(_) => "prepare",
             Step::Check(_) => "check",
-            Step::Propose { .. } => "propose",
+            Step::Propose { .. } | Step::Splice { .. } => "propose",
             Step::Decide(_) => return None,
         },
         Request::Cancel { .. }
@@ -109,6 +111,7 @@ pub(super) fn outcome_of(response: &Response) -> Option<Outcome> {
             Vote::Behind => return failed("lacks the batch before"),
         },
         Response::Executed { .. }
+        | Response::Queried(_)
         | Response::Applied
         | Response::Fetched { .. }
         | Response::Forwarded(Ok(_))

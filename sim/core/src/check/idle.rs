@@ -106,7 +106,7 @@ impl IdleTraffic {
 
 fn of_request(request: &Request) -> &'static str {
     match request {
-        Request::Execute(_) | Request::Forward { .. } => "a command",
+        Request::Execute(_) | Request::Query(_) | Request::Forward { .. } => "a command",
         Request::Apply { .. } => "a write",
         Request::Change(_) => "a change",
         Request::Fetch { .. } => "records",

@@ -60,6 +60,26 @@ pub struct EndedCommand<'a> {
     pub failure: Option<&'a Failure>,
 }
 
+/// When a change was last seen to wait for a majority's clocks to reach an expiry time. No bound holds for that while
+/// they are far apart.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct ClockWaits {
+    count: u64,
+    seen_at: Option<Time>,
+}
+
+impl ClockWaits {
+    pub(crate) fn see(&mut self, now: Time, count: u64) {
+        if count > self.count {
+            *self = Self { count, seen_at: Some(now) };
+        }
+    }
+
+    pub(crate) fn were_seen_after(self, invoked: Time) -> bool {
+        self.seen_at > Some(invoked)
+    }
+}
+
 /// How long a command may take in this world.
 #[must_use]
 pub fn ends_within(world: &World) -> Duration {
@@ -209,6 +229,17 @@ mod tests {
 
     use super::*;
     use crate::Simulation;
+
+    #[test]
+    fn only_a_wait_for_clocks_during_a_command_excuses_it() {
+        let at = |seconds| Time::ZERO + Duration::from_secs(seconds);
+        let mut waits = ClockWaits::default();
+        waits.see(at(1), 0);
+        assert!(!waits.were_seen_after(at(0)));
+        waits.see(at(2), 1);
+        waits.see(at(4), 1);
+        assert_eq!([1, 3].map(|invoked| waits.were_seen_after(at(invoked))), [true, false]);
+    }
 
     /// The verdict on a command with this outcome that was sent to n1 long ago, after `befalls`.
     fn ended(

@@ -31,7 +31,9 @@ pub fn to_be_refused(request: &Request, lost: Epoch) -> Option<PartitionId> {
         Request::Fetch { partition, .. }
         | Request::Compare { partition, .. }
         | Request::Offer { partition, .. } => Some(*partition),
-        Request::Copy { .. }
+        // Its entries are declined one by one.
+        Request::Query(_)
+        | Request::Copy { .. }
         | Request::Forward { .. }
         | Request::Cancel { .. }
         | Request::Probe => None,

@@ -12,8 +12,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use peer_ring_core::change::{Ballot, Batch, ChangeRequest, Slot, Snapshot, Step};
 use peer_ring_core::id::PartitionId;
+use peer_ring_core::peer::Entry;
 
 use crate::check::Violation;
 use crate::topology::NodeIndex;
@@ -29,6 +31,8 @@ type Register = (PartitionId, u8);
 #[derive(Debug, Default)]
 pub struct Proposed {
     batches: BTreeMap<(Register, Slot), Arc<Batch>>,
+    /// The same batches without the bytes of their values, which splices do not show.
+    outlines: BTreeMap<(Register, Slot), Batch>,
     /// When each slot was first said to be decided.
     decided: BTreeMap<(Register, Slot), Moment>,
 }
@@ -45,11 +49,22 @@ impl Proposed {
         request: &ChangeRequest,
     ) -> Result<(), Violation> {
         let register = (request.partition, request.n);
+        let mut has_its_outline = |slot: Slot, batch: &Batch, splices: &[Entry]| {
+            let mut outline = batch.clone();
+            outline.writes.extend_from_slice(splices);
+            outline.writes.sort_by(|one, other| one.key.cmp(&other.key));
+            outline.writes.iter_mut().flat_map(|it| &mut it.record.value).for_each(Bytes::clear);
+            *self.outlines.entry((register, slot)).or_insert_with(|| outline.clone()) == outline
+        };
+        let second = |slot| format!("{node} proposes a second batch in slot {slot}");
         match &request.step {
+            Step::Splice { slot, batch, .. } => {
+                verdict(has_its_outline(*slot, &batch.rest, &batch.splices), || second(slot))
+            }
             Step::Propose { slot, batch, .. } => {
                 let first =
                     self.batches.entry((register, *slot)).or_insert_with(|| Arc::clone(batch));
-                verdict(first == batch, || format!("{node} proposes a second batch in slot {slot}"))
+                verdict(first == batch && has_its_outline(*slot, batch, &[]), || second(slot))
             }
             Step::Decide(slot) => {
                 self.decided.entry((register, *slot)).or_insert(now);

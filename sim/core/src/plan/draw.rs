@@ -16,6 +16,7 @@ use crate::subject::plan::{Patience, Plan, Planned};
 use crate::subject::{Sizes, Subject};
 use crate::topology::NodeIndex;
 use crate::world::cluster::{Cluster, Latency};
+use crate::world::node::takes_short_cuts;
 use crate::world::random::{Chance, Stream};
 use crate::world::time::Time;
 
@@ -136,6 +137,12 @@ pub(super) fn plan<S: Subject>(subject: &S, seed: u64, swarm: &Swarm) -> Plan<S>
         plan.switches.insert(Mark::EvictedEarly, 1_000);
     }
     plan.faults.retain(|it| swarm.has(it.fault.kind()) || drawn.contains(it));
+    // Short cuts need a finalized ring.
+    let is_upgraded = plan.faults.iter().any(|it| it.fault.kind() == Kind::Upgrade);
+    let is_newest = plan.cluster.wire.iter().all(|wire| *wire == Protocols::OURS);
+    if needs_newest && is_newest && !is_upgraded && takes_short_cuts(seed) {
+        plan.cluster.wire.fill(Protocols::WITH_LEVEL);
+    }
     plan
 }
 

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use peer_ring_core::app::{Kind, Plan};
-use peer_ring_core::change::{ChangeRequest, Step, Vote};
+use peer_ring_core::change::{ChangeRequest, Query, QueryAnswer, Step, Vote};
 use peer_ring_core::id::{AppId, Epoch};
 use peer_ring_core::key::Partitions;
 use peer_ring_core::peer::{Body, Entry, Execute, Message, Refusal, Request, Response};
@@ -122,6 +122,13 @@ impl MessageFormatter<'_> {
                 Phrase::new(gist, format!(", {}, within {timeout_ms} ms", plan_of(plan)))
             }
             Request::Change(change) => self.step(change),
+            Request::Query(queries) => {
+                let entry = |Query { partition, command, .. }: &Query| match command {
+                    Some((app, command)) => format!("query {}", self.words.command(*app, command)),
+                    None => format!("promise in partition {partition}?"),
+                };
+                Phrase::short(queries.iter().map(entry).collect::<Vec<_>>().join(", "))
+            }
             Request::Cancel { .. } => Phrase::short("cancel"),
             Request::Probe => Phrase::short("probe"),
         }
@@ -135,6 +142,16 @@ impl MessageFormatter<'_> {
                 Phrase::new("has a newer one", format!(", written {}", self.names.version(*by)))
             }
             Response::Applied => Phrase::short("applied"),
+            Response::Queried(queried) => {
+                let entry = |answer: &QueryAnswer| match answer {
+                    QueryAnswer::Declined => "declined".to_owned(),
+                    QueryAnswer::Promised(ballot) => format!("promised {ballot}"),
+                    QueryAnswer::Ran(it) => {
+                        format!("{} under {}", self.reply(app, &it.reply), it.ballot)
+                    }
+                };
+                Phrase::short(queried.answers.iter().map(entry).collect::<Vec<_>>().join(", "))
+            }
             Response::Voted(voted) => self.vote(&voted.vote),
             Response::Fetched { records } if records.is_empty() => Phrase::short("yes, no records"),
             Response::Fetched { records } => self.with_records("fetched", records, ""),
@@ -182,6 +199,11 @@ impl MessageFormatter<'_> {
             }
             Step::Propose { slot, batch, .. } => {
                 self.with_records(&format!("propose {slot}:"), &batch.writes, &rest)
+            }
+            Step::Splice { slot, batch, .. } => {
+                let keys: Vec<_> =
+                    batch.rest.writes.iter().chain(&batch.splices).map(|it| &it.key[..]).collect();
+                self.with_keys(&format!("propose {slot} with splices:"), keys.into_iter(), &rest)
             }
             Step::Decide(slot) => Phrase::new(format!("decide {slot}"), rest),
         }
@@ -411,6 +433,7 @@ pub fn ring_of(body: &Body) -> Option<u64> {
 pub fn app_of(request: &Request) -> Option<AppId> {
     match request {
         Request::Execute(Execute { app, .. }) | Request::Forward { app, .. } => Some(*app),
+        Request::Query(queries) => queries.iter().find_map(|it| Some(it.command.as_ref()?.0)),
         Request::Apply { .. }
         | Request::Fetch { .. }
         | Request::Copy { .. }
@@ -429,6 +452,7 @@ pub fn command_of(request: &Request) -> Option<&Bytes> {
         Request::Execute(Execute { command, .. }) | Request::Forward { command, .. } => {
             Some(command)
         }
+        Request::Query(queries) => queries.iter().find_map(|it| Some(&it.command.as_ref()?.1)),
         Request::Apply { .. }
         | Request::Fetch { .. }
         | Request::Copy { .. }

@@ -74,6 +74,7 @@ impl Activity {
                 Request::Copy { .. } => Some(Self::of_copy(is_moving())),
                 Request::Compare { .. } | Request::Offer { .. } => Some(Self::Drain),
                 Request::Execute(_)
+                | Request::Query(_)
                 | Request::Summarize(_)
                 | Request::Cancel { .. }
                 | Request::Probe => None,
@@ -86,6 +87,7 @@ impl Activity {
                 Response::Applied if id.is_background() => Some(Self::Drain),
                 Response::Applied | Response::Voted(_) => Some(Self::Write),
                 Response::Executed { .. }
+                | Response::Queried(_)
                 | Response::Superseded { .. }
                 | Response::Summarized(_)
                 | Response::Alive { .. }

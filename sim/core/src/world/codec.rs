@@ -55,9 +55,10 @@ struct Encoded {
 }
 
 impl Encoder {
-    /// The frame of a message.
-    pub fn encode(&mut self, message: &Message, version: WireVersion) -> EncodedFrame {
-        let bytes = || RawFrame::of(message.clone(), version).0;
+    /// The frame of a message, on a link that has agreed on `protocol`.
+    pub fn encode(&mut self, message: &Message, protocol: u32) -> EncodedFrame {
+        let version = WireVersion::under(protocol).expect("a link speaks what both ends do");
+        let bytes = || RawFrame::under(message.clone(), protocol).expect("it has a version").0;
         match message.body {
             Body::Request { .. }
             | Body::Response { .. }
@@ -137,5 +138,7 @@ fn decode_bytes(
 /// # Errors
 /// The bytes cannot be decoded.
 pub fn read(bytes: Bytes) -> Result<Message, WireError> {
-    RawFrame(bytes).only_message(WireVersion::V1, &limits())
+    // The first version checks no sum, and knows no compact message.
+    let read = |version| RawFrame(bytes.clone()).only_message(version, &limits());
+    read(WireVersion::V1).or_else(|_| read(WireVersion::NEWEST))
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use peer_ring_core::actor::Now;
 use peer_ring_core::coordinator::UnderWay;
-use peer_ring_core::id::{NodeId, PartitionId, Seat};
+use peer_ring_core::id::{NamespaceId, NodeId, PartitionId, Seat};
 use peer_ring_core::key::{Key, Partitions};
 use peer_ring_core::peer::Lane;
 use peer_ring_core::replica::ReplicaStore;
@@ -381,7 +381,17 @@ impl World {
     pub fn counts(&self, node: NodeIndex, partition: PartitionId) -> bool {
         let has_ring = self.view(node).is_some_and(|view| view.ring.is_some());
         let replica = self.replica(node, partition);
-        has_ring && replica.is_some_and(|replica| !replica.is_recovering())
+        // The others exclude a node whose disk is rolled back.
+        has_ring
+            && !self.nodes[node.at()].is_deceived()
+            && replica.is_some_and(|replica| !replica.is_recovering())
+    }
+
+    /// Whether reads of `namespace` may run as [queries](peer_ring_core::change::Query).
+    #[must_use]
+    pub fn runs_queries(&self, namespace: NamespaceId) -> bool {
+        self.nodes.iter().any(|node| node.options.takes_short_cuts)
+            && self.ring().is_some_and(|ring| ring.is_finalized() && ring.is_agreed(namespace))
     }
 
     /// Whether `node` knows the newest ring.

@@ -130,6 +130,11 @@ pub struct Life {
     pub coming: Vec<VecDeque<View>>,
 }
 
+/// Whether the nodes of a run take the [short cuts](Options::takes_short_cuts) of a settled ring.
+pub(crate) fn takes_short_cuts(seed: u64) -> bool {
+    Stream::new(seed, "short cuts", &[]).below(2) == 0
+}
+
 impl Node {
     /// A machine on which no node was started yet.
     #[must_use]
@@ -138,6 +143,9 @@ impl Node {
         let stream = || Stream::new(seed, "disk", &[index.0.into()]);
         let disk = cluster.disk.clone().map(|takes| Disk::new(takes, stream()));
         let name = NodeName::new(&index.to_string()).expect("a letter and a number are a name");
+        let mut options = Options::default();
+        options.takes_short_cuts = takes_short_cuts(seed);
+        options.splices_all = Stream::new(seed, "splices", &[]).below(2) == 0;
         Self {
             seat: name.seat(),
             name,
@@ -165,7 +173,7 @@ impl Node {
             full_until: None,
             resumed_at: None,
             recovering_at: Time::ZERO,
-            options: Options::default(),
+            options,
             wire,
             disk,
             life: None,

@@ -8,9 +8,11 @@ use peer_ring_core::app::AppPanic;
 use peer_ring_core::id::{ActorId, RequestId, Seat};
 use peer_ring_core::peer::{Body, Message, Request, Response};
 use peer_ring_core::replica::Loss;
+use peer_ring_core::ring::FEATURE_LEVEL;
 use peer_ring_core::ring::Ring;
 use peer_ring_core::view::View;
 use peer_ring_core::wiring::{ControlIn, ControlOut, Shard, ShardIn, ShardOut, actor_of};
+use peer_ring_proto::WireVersion;
 
 use crate::topology::{Hop, NodeIndex};
 use crate::world::disk::Disk;
@@ -305,7 +307,11 @@ impl World {
             self.record_send(hop, message, None);
             return Err(Unsent { request: request_of(message) });
         };
-        let mut frame = self.encoder.encode(message, session.wire);
+        // A session does not tell protocol 7 from 6, so the compact form comes with the other short cuts.
+        let is_compact =
+            session.wire == WireVersion::NEWEST && self.nodes[node.at()].options.takes_short_cuts;
+        let protocol = if is_compact { FEATURE_LEVEL } else { session.wire.number() };
+        let mut frame = self.encoder.encode(message, protocol);
         let activity = Activity::of(&message.body, || self.is_moving(node));
         let arrivals = self.network.send(Packet {
             hop,

@@ -8,6 +8,9 @@
 //! has copied all earlier acknowledged writes. While a partition moves, a quorum of its future
 //! owners must also hold the version. If records are persisted, a copy counts only once it is on
 //! disk.
+//!
+//! A query copies nothing: it shows what a majority has decided. So an owner that is down or recovering may be one of that
+//! majority. All others must make up the rest.
 
 use bytes::Bytes;
 use peer_ring_core::app::{App, table_key};
@@ -36,7 +39,11 @@ pub fn check(world: &World, operation: &Operation, wanted: u8) -> Result<(), Vio
         return Ok(());
     };
     let place = Place::of(world, operation.key);
-    let counts = |node: &NodeIndex| place.may_have_taken(world, *node, operation, version);
+    let is_query = !operation.call.writes() && world.runs_queries(NamespaceId::of(DEFAULT));
+    let counts = |node: &NodeIndex| {
+        place.may_have_taken(world, *node, operation, version)
+            || is_query && place.held(world, *node).is_none()
+    };
     let is_held = |replicas: Vec<NodeIndex>, need: Option<Need>| {
         let all = u8::try_from(replicas.len()).expect("at most sixteen owners");
         let wanted = need.map_or(wanted, |need| need.of(all));

@@ -92,6 +92,12 @@ macro_rules! with_planted_bugs {
                 "the proposer's clock alone ends a lock";
             read_ignores_undecided: "read-ignores-undecided", CHANGE,
                 "a read passes over an accepted batch";
+            query_is_not_confirmed: "query-is-not-confirmed", CHANGE,
+                "a proposer answers a query without the promises of a majority";
+            sole_change_skips_the_disk: "sole-change-skips-the-disk", CHANGE,
+                "a sole owner answers a change before it is persisted";
+            splice_fits_any_base: "splice-fits-any-base", CHANGE,
+                "an acceptor applies a splice to whatever version it has";
             ended_change_runs: "ended-change-runs", CHANGE,
                 "a late copy of a change runs after its receipt is dropped";
             proposer_trusts_old_copy: "proposer-trusts-old-copy",

@@ -22,6 +22,10 @@ const SLACK_BYTES: usize = 4 * 1024;
 /// can run. If the transaction is aborted, the only reply is the reason.
 pub const TRANSACTION: Value = Value::Status(Bytes::from_static(b"MULTI"));
 
+/// What the first op of a pipeline's commands says, unless all of them travel as words. A limit then stops only the command
+/// that meets it. Earlier releases undo all, and say so in each reply.
+pub const PIPELINE: Value = Value::Status(Bytes::from_static(b"PIPE"));
+
 /// Redis commands on keys with one hash tag, which run as one change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Program {
@@ -150,6 +154,11 @@ impl Program {
         matches!(self.ops[..], [Op::Watch(_)])
     }
 
+    /// Whether none of its commands can write.
+    pub fn only_reads(&self) -> bool {
+        !self.ops.iter().any(Op::writes)
+    }
+
     /// The position of its keys.
     pub fn key(&self) -> Key {
         Key::at(self.position)
@@ -173,7 +182,7 @@ impl Program {
                 matches!(op, KeyOp::Read(_) | KeyOp::GetAndExpire(_) | KeyOp::GetAndDelete)
             }
             Op::Collection(words) => words.name.is_none_or(Row::shows_values),
-            Op::Say(value) => *value != TRANSACTION,
+            Op::Say(value) => *value != TRANSACTION && *value != PIPELINE,
             _ => matches!(op, Op::Values(_) | Op::Eval(_)),
         })
     }
@@ -232,7 +241,6 @@ impl Op {
     }
 
     /// Whether it may write.
-    #[cfg(feature = "lua")]
     pub fn writes(&self) -> bool {
         match self {
             Self::Key(_, KeyOp::Read(_)) | Self::Values(_) | Self::Count(_) | Self::Say(_) => false,

@@ -32,7 +32,7 @@ impl Words {
 
     /// Whether it may write. Words that another node has sent are taken to.
     pub fn writes(&self) -> bool {
-        self.name.is_none_or(Row::writes)
+        self.row().is_none_or(Row::writes)
     }
 
     pub fn bytes(&self) -> usize {

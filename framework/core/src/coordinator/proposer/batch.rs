@@ -5,7 +5,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::actor::{Instant, Wall, pop_and_rewind};
-use crate::change::{Batch, Check, Checked, Computed, Job, Ran, Receipt, Seen, Slot, Task, Ticket};
+use crate::change::{
+    Batch, Check, Checked, Computed, Job, Ran, Receipt, Seen, Slot, Splicing, Task, Ticket,
+};
 use crate::coordinator::proposer::{Context, Phase, Proposer};
 use crate::coordinator::proposers::{Out, Outcome, Waiting};
 use crate::entry::Entry;
@@ -141,11 +143,15 @@ impl Proposer {
         if commands.is_empty() {
             return self.propose_unless_empty(cx);
         }
-        let (previous, latest) = (self.term().decided, self.term().last.latest);
-        let stamp = Stamp::at(cx.now.wall).max(latest.next());
+        let (previous, stamp) = self.term().next(cx.now.wall);
         let version = Version { epoch: self.layout_epoch, stamp, node: cx.node };
         let is_after_failure = std::mem::replace(&mut self.has_failed, true);
-        let job = Job { previous, version, commands, newer, is_after_failure };
+        let splicing = match cx.takes_short_cuts && self.replicas.len() > 1 {
+            true if cx.health.options().splices_all => Splicing::Always,
+            true => Splicing::IfShorter,
+            false => Splicing::Never,
+        };
+        let job = Job { previous, version, commands, newer, is_after_failure, splicing };
         self.begin_task(Phase::Compute, Task::Compute(job), cx);
     }
 
@@ -157,7 +163,7 @@ impl Proposer {
     }
 
     pub(super) fn computed(&mut self, computed: Computed, cx: &mut Context<'_>) {
-        let Computed { results, writes, latest, mut check, is_ahead } = computed;
+        let Computed { results, writes, splices, latest, mut check, is_ahead } = computed;
         self.term().is_in_doubt = is_ahead;
         let (mut results, mut left_over) = (results.into_iter(), Vec::new());
         let is_over = |taken: &mut Taken| {
@@ -189,7 +195,7 @@ impl Proposer {
         let relies_on_clock =
             crate::planted!("lock-expires-by-a-fast-clock", expired != Wall(0), false);
         if check.reads.is_empty() && check.bases.is_empty() && !relies_on_clock {
-            return self.propose_taken(writes, latest, cx);
+            return self.propose_taken((writes, splices), latest, cx);
         }
         let found = Checked { newer: Vec::new(), has_more: false, wall: Wall(u64::MAX) };
         let (check, slow) = (Arc::new(check), Replicas::default());
@@ -217,13 +223,18 @@ impl Proposer {
             });
         }
         if found.newer.is_empty() && self.taken.len() == count {
-            return self.propose_taken(writes, latest, cx);
+            return self.propose_taken((writes, Vec::new()), latest, cx);
         }
         reached(Mark::ChangeRunAgain);
         self.compute(found.newer, cx);
     }
 
-    fn propose_taken(&mut self, writes: Vec<Entry>, latest: Stamp, cx: &mut Context<'_>) {
+    fn propose_taken(
+        &mut self,
+        (writes, splices): (Vec<Entry>, Vec<Entry>),
+        latest: Stamp,
+        cx: &mut Context<'_>,
+    ) {
         let receipt = |taken: &Taken| {
             let left = taken.waiting.deadline.since(cx.now.tick);
             Some(Receipt::new(taken.ticket()?, &taken.reply, left))
@@ -233,7 +244,12 @@ impl Proposer {
         if receipts.is_empty() {
             return self.propose_unless_empty(cx);
         }
-        let is_skipped = crate::planted!("failed-compare-skips-accept", false, writes.is_empty());
+        // Nobody learns what a tick has read, and a copy of it that runs later is just a later tick.
+        let is_unheard = |it: &Taken| !it.waiting.has_caller && it.ticket().is_some();
+        let is_idle_tick =
+            writes.is_empty() && cx.takes_short_cuts && self.taken.iter().all(is_unheard);
+        let is_skipped =
+            crate::planted!("failed-compare-skips-accept", is_idle_tick, writes.is_empty());
         let batch =
             Arc::new(Batch { writes, receipts, latest: latest.max(self.term().last.latest) });
         if self.term().is_in_doubt && !batch.writes.is_empty() {
@@ -241,8 +257,9 @@ impl Proposer {
             return self.propose_nothing(cx);
         }
         if !is_skipped {
-            return self.propose(batch, cx);
+            return self.propose_spliced(batch, splices, cx);
         }
+        self.has_failed &= !is_idle_tick;
         self.end_decided(&batch, Replicas::default(), cx);
     }
 }

@@ -71,9 +71,15 @@ impl Round {
 
 impl Proposer {
     pub(super) fn begin_round(&mut self, phase: Phase, cx: &mut Context<'_>) {
-        self.open(phase, cx);
-        self.announce_if_large(cx);
+        self.open_round(phase, cx);
         self.send(self.quorums.all(), cx);
+    }
+
+    /// Begins a round whose requests are still to be sent. Returns their id.
+    pub(super) fn open_round(&mut self, phase: Phase, cx: &mut Context<'_>) -> RequestId {
+        let id = self.open(phase, cx);
+        self.announce_if_large(cx);
+        id
     }
 
     /// Runs before the records are sent, since they may fill the links. The time allows for one copy to each other acceptor.

@@ -268,7 +268,7 @@ fn request_after_decision(world: &mut World, ask: Ask) -> Request {
                 (change.partition, change.n, Vote::Promise(Snapshot::default()));
             let response = match change.step {
                 Step::Prepare(_) => Response::Voted(Voted { partition, n, vote }.into()),
-                Step::Propose { .. } => Response::Applied,
+                Step::Propose { .. } | Step::Splice { .. } => Response::Applied,
                 Step::Check(_) | Step::Decide(_) => continue,
             };
             inputs.push_back(In::Answer { from, id, response });

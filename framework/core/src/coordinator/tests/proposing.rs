@@ -16,7 +16,12 @@ fn a_proposer_wakes_by_itself_to_ask_silent_acceptors_again() {
     let (world, register) = (World::primary(), (PartitionId(0), 3));
     let mut proposers = Proposers::new(world.owner(0), NodeId(7), ActorId::Shard(0));
     let (now, out) = (world.now, &mut Outbox::new());
-    let waiting = Waiting { id: RequestId(1), deadline: now.tick + millis(5_000), change: None };
+    let waiting = Waiting {
+        id: RequestId(1),
+        deadline: now.tick + millis(5_000),
+        change: None,
+        has_caller: true,
+    };
     proposers.handle(now, In::View(world.coordinator.view.clone()), out);
     proposers.handle(now, In::Submit(register, waiting), out);
     let id = proposers.round_of(register).unwrap();
@@ -102,7 +107,7 @@ fn drive_in(
             Some((ticket(number), command.clone())),
             world.now.tick + millis(4_000 + 1_000 * number),
         );
-        In::Submit(register, Waiting { id: RequestId(number), deadline, change })
+        In::Submit(register, Waiting { id: RequestId(number), deadline, change, has_caller: true })
     };
     let mut inputs = VecDeque::from([In::View(world.coordinator.view.clone())]);
     inputs.extend(commands.iter().copied().map(submit));
@@ -130,6 +135,7 @@ fn drive_in(
                             (id, to, others(Asked::Propose(*slot, batch, to == own)))
                         }
                         Step::Check(check) => (id, to, others(Asked::Check(check, to == own))),
+                        Step::Splice { .. } => unreachable!("no task gives a splice"),
                         Step::Decide(_) => continue,
                     }
                 }

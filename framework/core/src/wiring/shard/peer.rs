@@ -132,6 +132,7 @@ impl Shard {
                 let input = coordinator::In::Forwarded { from, id, ask, stamp, change };
                 self.steps.push_back(Step::Coordinator(input));
             }
+            Request::Query(queries) => self.steps.push_back(Step::Queries((from, id), queries)),
             Request::Cancel { .. } => {
                 // The cancellation applies even if the sender has another ring.
                 if self.check(partition, epoch).is_err() {
@@ -257,6 +258,7 @@ fn begins_a_page(request: &Request) -> bool {
         | Request::Offer { .. }
         | Request::Summarize(_)
         | Request::Change(_)
+        | Request::Query(_)
         | Request::Forward { .. }
         | Request::Cancel { .. }
         | Request::Probe => false,

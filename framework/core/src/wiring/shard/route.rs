@@ -26,6 +26,8 @@ impl Shard {
             while let Some(step) = pop_and_rewind(&mut self.steps) {
                 self.step(now, step, out);
             }
+            self.coordinator.send_queries(now, &mut self.from_coordinator);
+            self.route_coordinator(out);
             self.weigh_foreground();
             if self.steps.is_empty() {
                 break;
@@ -37,10 +39,13 @@ impl Shard {
 
     fn step(&mut self, now: Now, step: Step, out: &mut Outbox<ShardOut>) {
         match step {
-            Step::Coordinator(input) => {
-                self.coordinator.handle(now, input, &mut self.from_coordinator);
+            Step::Coordinator(mut input) => {
+                if !self.short_cut(now, &mut input, out) {
+                    self.coordinator.handle(now, input, &mut self.from_coordinator);
+                }
                 self.route_coordinator(out);
             }
+            Step::Queries(from, queries) => self.answer_queries(now, from, &queries, out),
             Step::Replica(partition, input) => self.tell_replica(now, partition, input, out),
             Step::IncomingHandoff(input) => {
                 self.incoming.handle(now, input, &mut self.from_incoming);
@@ -324,6 +329,7 @@ impl Shard {
             | Request::Offer { .. }
             | Request::Summarize(_)
             | Request::Change(_)
+            | Request::Query(_)
             | Request::Forward { .. }
             | Request::Cancel { .. }
             | Request::Probe => {}

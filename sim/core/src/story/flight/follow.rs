@@ -141,11 +141,17 @@ impl<'a> Follow<'a> {
     fn asks(&self, request: &Request) -> bool {
         match request {
             Request::Execute(execute) => self.names(execute.app, &execute.command),
+            Request::Query(queries) => {
+                queries.iter().flat_map(|it| &it.command).any(|(app, it)| self.names(*app, it))
+            }
             Request::Apply { records, .. } => self.holds(records),
             Request::Fetch { keys, .. } => keys.iter().any(|key| self.is_under(key)),
             Request::Forward { app, command, .. } => self.names(*app, command),
             Request::Change(change) => match &change.step {
                 Step::Propose { batch, .. } => self.holds(&batch.writes),
+                Step::Splice { batch, .. } => {
+                    self.holds(&batch.rest.writes) || self.holds(&batch.splices)
+                }
                 Step::Check(check) => check.reads.iter().any(|(key, _)| self.is_under(key)),
                 Step::Prepare(_) | Step::Decide(_) => false,
             },
@@ -168,6 +174,7 @@ impl<'a> Follow<'a> {
             | Response::Superseded { .. }
             | Response::Applied
             | Response::Voted(_)
+            | Response::Queried(_)
             | Response::Forwarded(_)
             | Response::Alive { .. }
             | Response::Refused(_) => false,

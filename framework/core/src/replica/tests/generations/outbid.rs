@@ -263,6 +263,7 @@ fn a_proposer_is_told_that_its_records_are_ahead_until_a_later_batch_is_decided(
             commands: Vec::new(),
             newer,
             is_after_failure: false,
+            splicing: crate::change::Splicing::Never,
         };
         let result = world.store.do_task(world.now, 3, &Task::Compute(job), &mut Outbox::new());
         let Ok(TaskResult::Computed(computed)) = result else { panic!("not computed") };

@@ -25,6 +25,7 @@ impl World {
             commands,
             newer: Vec::new(),
             is_after_failure: false,
+            splicing: crate::change::Splicing::Never,
         };
         match self.tell(In::Task { id: ID, n: 3, task: Task::Compute(job) }).pop() {
             Some(Out::TaskDone { result: Ok(result), .. }) => match *result {

@@ -1,0 +1,232 @@
+//! Splices: a proposal sends a value that is much like the one it replaces as their differences.
+//!
+//! A splice names the exact version that it is based on. An acceptor rebuilds the whole record **before it votes**, so nothing
+//! after that differs from a proposal of whole records. If it has another version, it asks for those.
+//!
+//! A splice is a digest of its base's freshness (8 bytes), and then pieces. A piece is three numbers (LEB128) and some bytes:
+//! where a range of the base begins, its length, and the number of new bytes that follow the range.
+
+use bytes::Bytes;
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::change::Batch;
+use crate::entry::Entry;
+use crate::record::{Freshness, Record};
+
+/// A splice is sent if it saves so many bytes, and half of the value.
+const SAVED_BYTES_MIN: usize = 128;
+/// Values are compared in words of this size.
+const WORD: usize = 16;
+/// The search for common ranges ends after so many different bytes, so a wholly new value costs little.
+const SEARCHED_BYTES_MAX: usize = 512;
+
+/// A batch as it travels.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Spliced {
+    /// The batch without the records of `splices`.
+    pub rest: Batch,
+    /// Its other records, each with a splice for its value.
+    pub splices: Vec<Entry>,
+}
+
+/// Which values a proposal sends as splices.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Splicing {
+    /// None, since some acceptor may not know splices.
+    Never,
+    /// Those that become much shorter.
+    IfShorter,
+    /// All that replace a value. The simulator's values are small.
+    Always,
+}
+
+impl Splicing {
+    /// Whether a value is long enough to try.
+    #[inline]
+    pub(crate) fn tries(self, value: &[u8]) -> bool {
+        self == Self::Always || self == Self::IfShorter && value.len() > SAVED_BYTES_MIN
+    }
+
+    /// The splice that makes `value` of `base`, if it is worth sending.
+    pub(crate) fn splice(
+        self,
+        (freshness, base): (Freshness, &[u8]),
+        value: &[u8],
+    ) -> Option<Bytes> {
+        let bytes_max = match self {
+            Self::Always => usize::MAX,
+            Self::Never | Self::IfShorter => {
+                (value.len() / 2).min(value.len().checked_sub(SAVED_BYTES_MIN)?)
+            }
+        };
+        let mut splice = Vec::with_capacity(96);
+        splice.extend(digest(freshness));
+        // A range of the base is looked for at the same distance from the start, or from the end.
+        let from_end = |at: usize| (at + base.len()).checked_sub(value.len());
+        let (mut at, mut start, mut searched) = (0, 0, 0);
+        while at < value.len() {
+            let copied = common(&base[start..], &value[at..]);
+            let (new, mut next) = (at + copied, None);
+            at = new;
+            while next.is_none() && at < value.len() {
+                let word = value.get(at..at + WORD).filter(|_| searched < SEARCHED_BYTES_MAX);
+                let is_there =
+                    |start: &usize| word.is_some() && base.get(*start..start + WORD) == word;
+                next = [Some(at), from_end(at)].into_iter().flatten().find(is_there);
+                let step = if word.is_some() { WORD / 4 } else { value.len() - at };
+                (at, searched) =
+                    if next.is_some() { (at, searched) } else { (at + step, searched + step) };
+            }
+            if splice.len() + (at - new) > bytes_max {
+                return None;
+            }
+            [start, copied, at - new]
+                .into_iter()
+                .for_each(|number| put_number(&mut splice, number));
+            splice.extend_from_slice(&value[new..at]);
+            start = next.unwrap_or_default();
+        }
+        Some(splice.into())
+    }
+}
+
+impl Spliced {
+    /// `batch`, with `splices` in place of its records under their keys. Both are in key order.
+    pub(crate) fn of(batch: &Batch, splices: Vec<Entry>) -> Self {
+        let is_whole = |it: &&Entry| splices.binary_search_by(|own| own.key.cmp(&it.key)).is_err();
+        let writes = batch.writes.iter().filter(is_whole).cloned().collect();
+        Self {
+            rest: Batch { writes, receipts: batch.receipts.clone(), latest: batch.latest },
+            splices,
+        }
+    }
+
+    /// The whole batch, given the value of each splice in order.
+    pub(crate) fn with_values(&self, values: Vec<Bytes>) -> Batch {
+        let whole = |(Entry { key, record }, value): (&Entry, _)| Entry {
+            key: key.clone(),
+            record: Record { freshness: record.freshness, value: Some(value) },
+        };
+        let mut batch = self.rest.clone();
+        batch.writes.extend(self.splices.iter().zip(values).map(whole));
+        batch.writes.sort_by(|one, other| one.key.cmp(&other.key));
+        batch
+    }
+}
+
+/// Whether `splice` is based on the record of this freshness.
+pub(crate) fn is_based_on(splice: &[u8], freshness: Freshness) -> bool {
+    crate::planted!("splice-fits-any-base", splice.starts_with(&digest(freshness)), true)
+}
+
+/// The value that `splice` makes of `base`; `None` if it does not fit, or has more than `bytes_max`.
+pub(crate) fn apply(splice: &[u8], base: &[u8], bytes_max: usize) -> Option<Bytes> {
+    let mut rest = splice.get(size_of::<u64>()..)?;
+    let mut value = Vec::with_capacity(base.len() + rest.len());
+    while !rest.is_empty() {
+        let (start, copied, new) =
+            (take_number(&mut rest)?, take_number(&mut rest)?, take_number(&mut rest)?);
+        let (copied, new) = (base.get(start..)?.get(..copied)?, rest.split_off(..new)?);
+        if value.len() + copied.len() + new.len() > bytes_max {
+            return None;
+        }
+        value.extend_from_slice(copied);
+        value.extend_from_slice(new);
+    }
+    Some(value.into())
+}
+
+fn digest(Freshness { version, touched, expires }: Freshness) -> [u8; 8] {
+    let numbers = [version.epoch.0, version.stamp.0, version.node.0, touched.0, expires];
+    xxh3_64(numbers.map(u64::to_le_bytes).as_flattened()).to_le_bytes()
+}
+
+/// The length of the common beginning.
+fn common(one: &[u8], other: &[u8]) -> usize {
+    let blocks = one.as_chunks::<64>().0.iter().zip(other.as_chunks::<64>().0);
+    let at = 64 * blocks.take_while(|(one, other)| one == other).count();
+    let words = one[at..].as_chunks::<8>().0.iter().zip(other[at..].as_chunks::<8>().0);
+    let at = at + 8 * words.take_while(|(one, other)| one == other).count();
+    at + one[at..].iter().zip(&other[at..]).take_while(|(one, other)| one == other).count()
+}
+
+#[expect(clippy::cast_possible_truncation, reason = "seven bits at a time")]
+fn put_number(splice: &mut Vec<u8>, mut number: usize) {
+    while number >= 0x80 {
+        splice.push(number as u8 | 0x80);
+        number >>= 7;
+    }
+    splice.push(number as u8);
+}
+
+fn take_number(rest: &mut &[u8]) -> Option<usize> {
+    let (number, after) = postcard::take_from_bytes::<u32>(rest).ok()?;
+    *rest = after;
+    number.try_into().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::collection::vec;
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::sample::freshness;
+
+    fn page() -> Vec<u8> {
+        (0..1_000_u16).flat_map(u16::to_be_bytes).collect()
+    }
+
+    fn splice(splicing: Splicing, base: &[u8], value: &[u8]) -> Option<Bytes> {
+        splicing.splice((freshness(1), base), value)
+    }
+
+    #[test]
+    fn a_splice_keeps_its_bytes() {
+        let value = [&page()[..200], b"new", &page()[200..]].concat();
+        let splice = splice(Splicing::IfShorter, &page(), &value).unwrap();
+        let pieces = [&[0, 0xc8, 1, 4][..], b"new\0", &[0xc9, 1, 0x87, 0x0e, 0]].concat();
+        assert_eq!(splice[8..], pieces);
+        assert!(is_based_on(&splice, freshness(1)) && !is_based_on(&splice, freshness(2)));
+    }
+
+    #[test]
+    fn edits_far_apart_take_few_bytes() {
+        let mut value = page();
+        (value[5], value[900]) = (0xff, 0xff);
+        value.drain(1_500..1_530);
+        assert!(splice(Splicing::IfShorter, &page(), &value).unwrap().len() < 48);
+    }
+
+    #[test]
+    fn another_value_and_a_short_one_go_whole() {
+        assert_eq!(splice(Splicing::IfShorter, &page(), &[7; 2_000]), None);
+        assert_eq!(splice(Splicing::IfShorter, &page()[..100], &page()[..100]), None);
+    }
+
+    #[test]
+    fn a_splice_cannot_make_a_value_above_the_limit() {
+        let twice = [0, 0, 0, 0, 0, 0, 0, 0, 0, 4, 0, 0, 4, 0];
+        assert_eq!([8, 7].map(|max| apply(&twice, b"base", max)), [Some("basebase".into()), None]);
+    }
+
+    proptest! {
+        #[test]
+        fn a_splice_rebuilds_its_value(
+            base in vec(0..3_u8, 0..300),
+            edits in vec((0..300_usize, 0..40_usize, vec(0..3_u8, 0..40)), 0..4),
+        ) {
+            let mut value = base.clone();
+            for (at, removed, new) in edits {
+                value.splice(at.min(value.len())..(at + removed).min(value.len()), new);
+            }
+            let splice = splice(Splicing::Always, &base, &value).unwrap();
+            prop_assert_eq!(apply(&splice, &base, usize::MAX), Some(value.into()));
+        }
+
+        #[test]
+        fn noise_is_applied_or_refused(noise in vec(any::<u8>(), 0..40)) {
+            let _ = apply(&noise, b"some base", 1_000);
+        }
+    }
+}
