@@ -6,14 +6,14 @@
 //! and run concurrently, so their commands complete in any order. Each request has an entry in a
 //! queue, and replies at the front are written as soon as they are ready. A multi-step request
 //! blocks later requests until it has sent its last command. Commands on the same key wait for each
-//! other unless they only read. A pipeline therefore gets the same replies as sequential requests.
+//! other unless they only read, or share one change (see `runs.rs`). A pipeline therefore gets the same replies as sequential requests.
 
-mod collections;
 mod levels;
 mod modules;
 mod multi;
 mod own;
 mod pushes;
+mod runs;
 #[cfg(test)]
 mod tests;
 
@@ -38,7 +38,7 @@ use peer_ring_kv_core::resp::key_order::KeyAccess;
 use peer_ring_kv_core::resp::node::{RequestContext, SessionNode};
 use peer_ring_kv_core::resp::parse::{Obstacle, ParseContext, parse};
 use peer_ring_kv_core::resp::refusal::RequestRefusal;
-use peer_ring_kv_core::resp::reply_format::{StoreResult, write_reply};
+use peer_ring_kv_core::resp::reply_format::{ReplyFormat, StoreResult, write_reply};
 use peer_ring_kv_core::resp::tag::{ReadKind, Tag};
 use peer_ring_kv_core::resp::terms::NamespaceTerms;
 use peer_ring_kv_core::resp::transaction::Transaction;
@@ -50,7 +50,7 @@ use crate::app::Reply;
 use crate::redis::command::{ROWS, find};
 use crate::redis::row::{Handler, PlannedCommand, Row, SessionCommand};
 use crate::rejection::Rejection;
-use collections::Run;
+use runs::Run;
 
 /// A client's session.
 pub(super) struct Session<N> {
@@ -66,6 +66,8 @@ pub(super) struct Session<N> {
     is_exception: bool,
     queue: VecDeque<QueuedRequest>,
     run: Option<Run>,
+    /// Whether the request that starts has had to wait for another on its key.
+    has_waited: bool,
     /// The number of the request at the front of the queue, counted from the connection's start.
     first: u64,
     /// Whether the last request in the queue still has commands to send.
@@ -110,6 +112,7 @@ impl<N: SessionNode> Session<N> {
             is_exception: false,
             queue: VecDeque::new(),
             run: None,
+            has_waited: false,
             first: 0,
             is_held_back: false,
             wall,
@@ -167,7 +170,8 @@ impl<N: SessionNode> Session<N> {
     fn dispatch(&mut self, request: Request) -> NextAction {
         let row = find(request.name());
         let travels_as_words = row.is_some_and(Row::travels_as_words);
-        if !travels_as_words {
+        let has_waited = std::mem::take(&mut self.has_waited);
+        if !travels_as_words && !row.is_some_and(|row| self.may_continue_run(row, &request)) {
             self.send_run();
         }
         let Some(row) = row else {
@@ -203,6 +207,7 @@ impl<N: SessionNode> Session<N> {
             return self.start_on_collection(row, request);
         }
         if !self.queue.is_empty() && self.must_wait(row, &request) {
+            self.has_waited = true;
             return NextAction::Wait(request);
         }
         let need = row.need(&request);
@@ -228,6 +233,12 @@ impl<N: SessionNode> Session<N> {
             self.state.access.log_operation(&row.spec, &request);
         }
         match parsed {
+            Ok(Some(plan @ RequestPlan::Single(ReplyFormat::Ran, _))) => {
+                return self.start_on_string(row, request, plan);
+            }
+            Ok(Some(plan)) if has_waited || self.run.is_some() => {
+                return self.start_on_string(row, request, plan);
+            }
             Ok(Some(plan)) => self.begin(row, request.frame_bytes(), plan),
             Ok(None) => return self.start_local(row, request),
             Err(obstacle) => self.write_obstacle(row, obstacle),

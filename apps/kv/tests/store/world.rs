@@ -101,6 +101,13 @@ impl World {
         Client::new(self.http[node]).metric(&format!("peer_ring_{name}")).unwrap()
     }
 
+    /// The sum of a metric over all its labels.
+    pub fn metric_sum(&self, node: usize, name: &str) -> u64 {
+        let page = Client::new(self.http[node]).get("/metrics").unwrap().body;
+        let lines = page.lines().filter(|line| line.starts_with(&format!("peer_ring_{name}")));
+        lines.map(|line| line.rsplit(' ').next().unwrap().parse::<u64>().unwrap()).sum()
+    }
+
     /// Stops one node.
     pub fn stop(&self, node: usize) {
         self.begin_stop(node).recv_timeout(PATIENCE).expect("it stops");

@@ -16,7 +16,7 @@ use crate::redis::op::{ExpireIf, Program};
 use crate::redis::row::Handler;
 use crate::redis::together::OneByOne;
 use crate::redis::{
-    CommandError, KeyOp, Op, SetOp, TRANSACTION, Value, WatchedState, float, query,
+    CommandError, KeyOp, Op, PIPELINE, SetOp, TRANSACTION, Value, WatchedState, float, query,
 };
 
 /// Runs the commands of one program.
@@ -47,13 +47,19 @@ impl Program {
         if !self.watched.iter().all(|it| it.is_unchanged(keys)) {
             return Ran { replies: None, published: Vec::new() };
         }
-        let is_marked = matches!(self.ops.first(), Some(Op::Say(first)) if *first == TRANSACTION);
+        let begins_with = |mark| matches!(self.ops.first(), Some(Op::Say(first)) if *first == mark);
+        let (is_marked, is_piped) = (begins_with(TRANSACTION), begins_with(PIPELINE));
         let drains = |op: &Op| matches!(op, Op::Collection(words) if words.row().is_some_and(|row| row.is_draining));
-        if self.ops[usize::from(is_marked)..].iter().all(drains) {
+        // A change of expiry adds nothing, and must not cost its neighbours the reserve.
+        let is_beside = |op: &Op| {
+            is_piped && matches!(op, Op::Say(_) | Op::Key(_, KeyOp::Expire { .. } | KeyOp::Persist))
+        };
+        if self.ops[usize::from(is_marked)..].iter().all(|op| drains(op) || is_beside(op)) {
             keys.records.use_reserve();
         }
         let count = self.ops.len();
-        let is_pipeline = count > 1 && self.ops.iter().all(|op| matches!(op, Op::Collection(_)));
+        let is_pipeline =
+            is_piped || count > 1 && self.ops.iter().all(|op| matches!(op, Op::Collection(_)));
         let after = |ms| Expiry(keys.records.wall().after(Duration::from_millis(ms)).0);
         let (fresh, position) = (self.ttl_ms.map(after), self.position);
         let mut runner = Runner { keys, position, fresh, published: Vec::new() };

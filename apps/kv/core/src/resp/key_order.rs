@@ -24,18 +24,27 @@ pub struct KeyOrder {
     commands: AHashMap<u64, SmallVec<[u64; 1]>>,
     /// For each key hash: the kind of access and the number of commands.
     keys: AHashMap<u64, (KeyAccess, u32)>,
+    /// How many of those are written.
+    written: usize,
 }
 
 impl KeyOrder {
     /// Starts with nothing in flight. `seed` keeps a client from choosing keys whose hashes collide.
     pub fn new(seed: u64) -> Self {
         let [commands, keys] = [0, 1].map(|map| RandomState::with_seeds(seed, map, !seed, 0));
-        Self { commands: AHashMap::with_hasher(commands), keys: AHashMap::with_hasher(keys) }
+        Self {
+            commands: AHashMap::with_hasher(commands),
+            keys: AHashMap::with_hasher(keys),
+            written: 0,
+        }
     }
 
     /// Whether a command must wait for others on its key.
     #[inline]
     pub fn must_wait(&self, key: &[u8], access: KeyAccess) -> bool {
+        if access == KeyAccess::Read && !self.has_writes() {
+            return false;
+        }
         let under_way = self.keys.get(&self.hash(key));
         under_way.is_some_and(|(other, _)| [*other, access].contains(&KeyAccess::Write))
     }
@@ -43,7 +52,7 @@ impl KeyOrder {
     /// Whether any key is being written.
     #[inline]
     pub fn has_writes(&self) -> bool {
-        self.keys.values().any(|(access, _)| *access == KeyAccess::Write)
+        self.written > 0
     }
 
     /// Records one key of a command that starts, and does not have to wait.
@@ -51,7 +60,11 @@ impl KeyOrder {
     pub fn begin(&mut self, tag: Tag, key: &[u8], access: KeyAccess) {
         let hash = self.hash(key);
         self.commands.entry(tag.0).or_default().push(hash);
-        self.keys.entry(hash).or_insert((access, 0)).1 += 1;
+        let (_, count) = self.keys.entry(hash).or_insert_with(|| {
+            self.written += usize::from(access == KeyAccess::Write);
+            (access, 0)
+        });
+        *count += 1;
     }
 
     /// Records that a command has completed.
@@ -61,7 +74,7 @@ impl KeyOrder {
             if let Entry::Occupied(mut key) = self.keys.entry(hash) {
                 key.get_mut().1 -= 1;
                 if key.get().1 == 0 {
-                    key.remove();
+                    self.written -= usize::from(key.remove().0 == KeyAccess::Write);
                 }
             }
         }

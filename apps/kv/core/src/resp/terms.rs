@@ -8,6 +8,8 @@ pub struct NamespaceTerms {
     pub settings: Settings,
     /// Whether the namespace does without a majority.
     pub is_weak: bool,
+    /// Whether all its writes are changes, once the ring has its definition.
+    pub is_agreed: bool,
     pub level: Option<Level>,
     /// Redis's name for what happens to the namespace when memory is short.
     pub eviction_policy: &'static str,
@@ -22,6 +24,7 @@ impl NamespaceTerms {
         Self {
             settings: *namespaces.settings(namespace),
             is_weak: namespaces.is_weak(namespace),
+            is_agreed: namespaces.agreed().any(|name| name == namespace.configured_name()),
             level: namespaces.level(namespace),
             eviction_policy: if is_cache { "allkeys-lru" } else { "noeviction" },
             is_closed: namespaces.is_closed(namespace),

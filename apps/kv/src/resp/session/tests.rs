@@ -3,6 +3,7 @@
 mod catalogue;
 mod one_by_one;
 mod order;
+mod runs;
 mod store;
 mod transaction;
 mod words;
@@ -34,6 +35,7 @@ struct Fake {
     asked: Vec<(Tag, Action)>,
     partitions: Option<Partitions>,
     has_old_wire: bool,
+    is_finalized: bool,
 }
 
 impl SessionNode for Fake {
@@ -55,6 +57,10 @@ impl SessionNode for Fake {
 
     fn has_old_wire(&self) -> bool {
         self.has_old_wire
+    }
+
+    fn is_finalized(&self) -> bool {
+        self.is_finalized
     }
 }
 
@@ -95,7 +101,12 @@ impl World {
         let front =
             RedisFront::new(&options, &security, address, commands, [("shop", module, None)]);
         let client = front.clients.enter(address, address);
-        let node = Fake { asked: Vec::new(), partitions: Partitions::new(4), has_old_wire: true };
+        let node = Fake {
+            asked: Vec::new(),
+            partitions: Partitions::new(4),
+            has_old_wire: true,
+            is_finalized: false,
+        };
         Self {
             session: Session::new(SessionState::new(Arc::new(front), client), store, node),
             waiting: None,
@@ -142,6 +153,8 @@ impl World {
 
     /// Responds to the pending command at index `at`.
     fn answers(&mut self, at: usize, answer: StoreResult) -> &mut Self {
+        // The turn in which the requests came has ended.
+        self.session.send_run();
         let (tag, _) = self.session.asking.node.asked.remove(at);
         self.session.answer(tag, answer);
         self.goes_on();

@@ -49,6 +49,55 @@ fn a_pipeline_on_collections_gets_the_replies_of_single_requests() {
 }
 
 #[test]
+fn a_run_of_writes_to_one_key_gets_the_replies_of_single_requests_although_one_meets_a_limit() {
+    let world = World::start(3, fronts());
+    let lines = "INCR k|SETRANGE k 500000000 x|INCR k|EXPIRE k 100|SET k 1|SET k 2 KEEPTTL|PERSIST k|APPEND k x|INCR k|\
+        HSET k f v|GET k|PEXPIREAT k 1|HSET k f v|EXPIRE k 100|INCR k|HGET k f|PERSIST k|SET k 3|SETNX k 4|GETDEL k";
+    let mut redis = Redis::to(world.redis[0]);
+    let single: Vec<_> = lines.split('|').map(|line| redis.ask(line)).collect();
+    assert!(single[1].starts_with("-TOOLARGE") && single[2] == ":2", "{single:?}");
+    for _ in 0..10 {
+        send(&mut redis, lines);
+        assert_eq!(single.iter().map(|_| redis.told()).collect::<Vec<_>>(), single);
+    }
+}
+
+#[test]
+fn a_long_pipeline_on_one_counter_takes_few_batches() {
+    let world = World::start(3, fronts());
+    let mut redis = Redis::to(world.redis[0]);
+    send(&mut redis, &["INCR many"; 300].join("|"));
+    (1..=300).for_each(|count| assert_eq!(redis.told(), format!(":{count}")));
+    let batches: u64 = (0..3).map(|node| world.metric(node, "change_batches_total")).sum();
+    assert!(batches < 100, "{batches}");
+}
+
+#[test]
+fn reads_of_collections_take_no_batch_and_still_know_the_time_and_draw_anew() {
+    let world = World::start(3, fronts());
+    let mut redis = Redis::to(world.redis[0]);
+    let members: String = (0..100).map(|it| format!(" {it}")).collect();
+    redis.ask(&format!("SADD {{t}}set{members}"));
+    for line in ["XADD {t}s 1 f v", "XGROUP CREATE {t}s g 0", "XREADGROUP GROUP g c STREAMS {t}s >"]
+    {
+        redis.ask(line);
+    }
+    let messages = || (0..3).map(|it| world.metric_sum(it, "link_messages_sent")).sum::<u64>();
+    until("reads take two messages", PATIENCE, || {
+        let before = messages();
+        (0..100).for_each(|_| assert_eq!(redis.ask("SCARD {t}set"), ":100"));
+        messages() - before < 350
+    });
+    for line in ["SRANDMEMBER {t}set", "EVAL_RO return(math.random(100)) 1 {t}set"] {
+        let drawn: std::collections::BTreeSet<_> = (0..50).map(|_| redis.ask(line)).collect();
+        assert!(drawn.len() > 10, "{line}: {drawn:?}");
+    }
+    until("the entry is idle", PATIENCE, || {
+        redis.ask("XPENDING {t}s g IDLE 20 - + 1").contains("1-0")
+    });
+}
+
+#[test]
 fn mget_finds_no_value_in_a_collection_also_when_a_transaction_splits_it() {
     let world = World::alone();
     let mut redis = Redis::to(world.redis[0]);

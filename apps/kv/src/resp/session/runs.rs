@@ -1,16 +1,18 @@
-//! Starts the commands on collections.
+//! Sends neighbours in a pipeline as one change.
 //!
-//! Commands on one key wait for each other, which would take a round trip each. So those with one hash tag that
-//! follow each other in a pipeline form a **run**, and are sent as one change.
+//! Commands on one key wait for each other, which would take a round trip each. So those that follow each other form a
+//! **run**: commands on collections with one hash tag, and writes of strings or expiry times with the key of the command before.
+//! A run is one change, so their order holds. Each has its own reply, and its own errors.
 
 use std::time::Duration;
 
 use peer_ring::security::Rights;
-use peer_ring_fronts::Request;
+use peer_ring_fronts::class::Class;
 use peer_ring_fronts::redis::tracking::write_changed;
 use peer_ring_fronts::resp::arguments::Arguments;
 use peer_ring_fronts::resp::failure::fail;
-use peer_ring_kv_core::resp::job::Job;
+use peer_ring_fronts::{KeyPositions, Request};
+use peer_ring_kv_core::resp::job::{Job, RequestPlan};
 use peer_ring_kv_core::resp::node::SessionNode;
 use peer_ring_kv_core::resp::parse::Obstacle;
 use peer_ring_kv_core::resp::refusal::RequestRefusal;
@@ -18,8 +20,8 @@ use peer_ring_kv_core::resp::reply_format::{ReplyFormat, StoreResult, write_repl
 
 use super::{NextAction, QueuedRequest, Session};
 use crate::app::{Action, Publishing, Reply};
-use crate::redis::row::Row;
-use crate::redis::{Op, Program, Value, Words, position};
+use crate::redis::row::{Handler, Row};
+use crate::redis::{KeyOp, Op, PIPELINE, Program, SetOp, Value, Words, position};
 use crate::rejection::Rejection;
 use crate::resp::attempts::Attempts;
 
@@ -62,13 +64,80 @@ impl<N: SessionNode> Session<N> {
             return NextAction::Wait(request);
         }
         self.track_keys(row, &request);
-        let program = match plan {
+        match plan {
             Plan::Attempts(attempts) => {
                 self.state.client.set_blocked(attempts.timeout.is_some());
-                return NextAction::Block(attempts.into());
+                NextAction::Block(attempts.into())
             }
-            Plan::Change(program) => program,
+            Plan::Change(program) => self.add_to_run(row, &request, program),
+        }
+    }
+
+    /// Whether a command that does not travel as words may write the key of the run's last command.
+    #[inline]
+    pub(super) fn may_continue_run(&self, row: &Row, request: &Request) -> bool {
+        let Some(last) = self.run.as_ref().and_then(|run| run.program.ops.last()) else {
+            return false;
         };
+        matches!((row.handler, row.spec.keys), (Handler::Parse(_), KeyPositions::First))
+            && row.spec.class == Class::Write
+            && last.keys().next().is_some_and(|key| Some(&key[..]) == request.get(1))
+    }
+
+    /// Starts a parsed request that may begin a run, or continue it.
+    pub(super) fn start_on_string(
+        &mut self,
+        row: &'static Row,
+        request: Request,
+        plan: RequestPlan,
+    ) -> NextAction {
+        let bytes = request.frame_bytes();
+        match self.as_program(plan) {
+            RequestPlan::Single(ReplyFormat::Ran, Action::Redis(program))
+                if self.suits_a_run(&program)
+                    && (self.run.is_none() || self.may_join(&program, bytes)) =>
+            {
+                self.add_to_run(row, &request, *program)
+            }
+            plan if self.run.is_none() => {
+                self.begin(row, bytes, plan);
+                NextAction::Go
+            }
+            // The run has its key.
+            _ => {
+                self.send_run();
+                NextAction::Wait(request)
+            }
+        }
+    }
+
+    /// Whether it writes one key, and has a small reply. A history would count a whole run against its limits.
+    fn suits_a_run(&self, program: &Program) -> bool {
+        matches!(program.ops[..], [Op::Key(..)])
+            && !program.shows_values()
+            && !self.namespace.has_history
+    }
+
+    /// Turns a plain `SET` into a program, where it is a change anyway.
+    fn as_program(&self, plan: RequestPlan) -> RequestPlan {
+        let RequestPlan::Single(ReplyFormat::Ok, Action::Put { key, value, expires }) = &plan
+        else {
+            return plan;
+        };
+        if !self.namespace.is_agreed
+            || self.namespace.has_history
+            || !self.asking.node.is_finalized()
+        {
+            return plan;
+        }
+        let (value, expires) = (value.clone(), *expires);
+        let set = SetOp { value, expires, keeps_ttl: false, must_exist: None, gets: false };
+        let (at, op) = (position([key].into_iter()), Op::Key(key.clone(), KeyOp::Set(set)));
+        let program = at.and_then(|at| self.terms().program(at, vec![op], Vec::new()));
+        program.map_or(plan, |it| RequestPlan::Single(ReplyFormat::Ran, Action::Redis(it.into())))
+    }
+
+    fn add_to_run(&mut self, row: &'static Row, request: &Request, program: Program) -> NextAction {
         let (request_bytes, sequence) =
             (request.frame_bytes(), self.first.wrapping_add(self.queue.len() as u64));
         match &mut self.run {
@@ -92,17 +161,27 @@ impl<N: SessionNode> Session<N> {
     /// Sends the run, if there is one. The part of its tag is its length.
     #[inline]
     pub(in crate::resp) fn send_run(&mut self) {
-        if let Some(Run { sequence, program, .. }) = self.run.take() {
+        if let Some(Run { sequence, mut program, .. }) = self.run.take() {
+            let count = program.ops.len() as u32;
+            if count > 1 && !program.ops.iter().all(|op| matches!(op, Op::Collection(_))) {
+                program.ops.insert(0, Op::Say(PIPELINE));
+            }
             let mut requests = self.asking.for_request(sequence, self.state.output.len());
-            requests.ask(program.ops.len() as u32, Action::Redis(program.into()));
+            requests.ask(count, Action::Redis(program.into()));
         }
     }
 
     /// Shares out the answer to a run of `count` commands, the first of which has this place in the queue.
     pub(super) fn answer_run(&mut self, at: usize, count: usize, answer: StoreResult) {
         let answers = match answer {
-            Ok(Reply::Redis(Some(replies))) if replies.len() == count => {
-                replies.into_iter().map(|reply| Ok(Reply::Redis(Some(vec![reply])))).collect()
+            Ok(Reply::Redis(Some(replies))) if (count..=count + 1).contains(&replies.len()) => {
+                // The first may be that of the mark.
+                let marks = replies.len() - count;
+                replies
+                    .into_iter()
+                    .skip(marks)
+                    .map(|reply| Ok(Reply::Redis(Some(vec![reply]))))
+                    .collect()
             }
             other => vec![other; count],
         };

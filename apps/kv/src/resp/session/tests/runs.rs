@@ -1,0 +1,79 @@
+//! Neighbours in a pipeline that write one key are sent as one change.
+
+use super::*;
+use crate::redis::{Op, PIPELINE, Value};
+
+/// The number of ops in each action that is in flight after a flush; 0 for a plain one.
+fn sent(world: &mut World) -> Vec<usize> {
+    world.session.send_run();
+    let ops = |action| if let Action::Redis(program) = action { program.ops.len() } else { 0 };
+    world.asked().into_iter().map(ops).collect()
+}
+
+fn typed(lines: &[&str]) -> World {
+    let mut world = World::with_changes();
+    (world.session.asking.node.is_finalized, world.session.namespace.is_agreed) = (true, true);
+    lines.iter().for_each(|line| _ = world.types(line));
+    world
+}
+
+#[test]
+fn writes_of_one_key_share_a_change_and_each_has_its_reply() {
+    let mut world = typed(&["INCR k", "INCRBY k x", "EXPIRE k 5", "SET k v", "APPEND k w"]);
+    assert_eq!(sent(&mut world), [5]);
+    let Action::Redis(program) = &world.asked()[0] else { unreachable!() };
+    assert_eq!(program.ops[0], Op::Say(PIPELINE));
+    let replies =
+        vec![PIPELINE, Value::Integer(7), Value::Integer(1), Value::OK, Value::Integer(2)];
+    let told = world.answers(0, Ok(Reply::Redis(Some(replies)))).told();
+    assert_eq!(told, ":7 -ERR value is not an integer or out of range :1 +OK :2 ");
+}
+
+#[test]
+fn a_collection_and_its_expiry_share_a_change() {
+    assert_eq!(sent(&mut typed(&["HSET h f v", "EXPIRE h 5", "HSET g f v"])), [3, 1]);
+}
+
+#[test]
+fn other_keys_of_the_tag_and_plain_writes_go_by_themselves() {
+    assert_eq!(sent(&mut typed(&["INCR {t}a", "INCR {t}b", "SET c v", "SET d v"])), [1, 1, 0, 0]);
+}
+
+#[test]
+fn a_command_that_cannot_join_waits_for_the_run() {
+    for line in ["GET k", "GETDEL k", "SET k v GET", "DEL k", "RENAME k k"] {
+        let mut world = typed(&["INCR k", line]);
+        assert_eq!((sent(&mut world), world.waiting.is_some()), (vec![1], true), "{line}");
+    }
+}
+
+#[test]
+fn a_plain_write_that_has_waited_begins_a_run() {
+    let mut world = typed(&["SET k 1", "SET k 2"]);
+    world.answers(0, done(false)).types("SET k 3").types("SET k 4");
+    assert_eq!(sent(&mut world), [4]);
+}
+
+#[test]
+fn a_plain_write_stays_plain_where_it_is_no_change() {
+    let mut world = World::with_changes();
+    world.session.asking.node.is_finalized = true;
+    world.session.namespace.is_agreed = false;
+    world.types("INCR k").types("SET k 2");
+    world.answers(0, Ok(Reply::Redis(Some(vec![Value::Integer(1)]))));
+    assert_eq!(sent(&mut world), [0]);
+}
+
+#[test]
+fn a_namespace_with_a_history_has_no_runs_of_strings() {
+    let mut world = typed(&[]);
+    world.session.namespace.has_history = true;
+    assert_eq!(sent(world.types("INCR k").types("INCR k")), [1]);
+}
+
+#[test]
+fn a_failure_is_the_reply_of_each_command() {
+    let mut world = typed(&["INCR k", "INCR k"]);
+    sent(&mut world);
+    assert_eq!(world.answers(0, Err(not_met())).told().matches("-NOQUORUM").count(), 2);
+}
