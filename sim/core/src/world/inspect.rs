@@ -379,11 +379,15 @@ impl World {
     /// Whether the replica of `partition` on `node` counts in the layout that the node knows.
     #[must_use]
     pub fn counts(&self, node: NodeIndex, partition: PartitionId) -> bool {
-        let has_ring = self.view(node).is_some_and(|view| view.ring.is_some());
+        let machine = &self.nodes[node.at()];
+        // A node whose disk is rolled back is excluded until its ring names its new vote.
+        let is_refuted = |ring: &Ring| {
+            ring.member(machine.seat).is_some_and(|it| Some(it.vote) == machine.refuted_vote)
+        };
+        let ring = self.view(node).and_then(|view| view.ring.as_deref());
         let replica = self.replica(node, partition);
-        // The others exclude a node whose disk is rolled back.
-        has_ring
-            && !self.nodes[node.at()].is_deceived()
+        ring.is_some_and(|ring| !is_refuted(ring))
+            && !machine.is_deceived()
             && replica.is_some_and(|replica| !replica.is_recovering())
     }
 
