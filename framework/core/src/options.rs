@@ -17,9 +17,9 @@ pub struct Options {
     pub housekeeping: Housekeeping,
     /// How long a node that stops for good may take to hand off. The default is ten minutes.
     pub handoff_timeout: Duration,
-    /// Whether a settled ring runs reads as [queries](crate::change::Query), sends [splices](crate::change::Spliced), lets a sole
-    /// owner decide in one call, and proposes no idle tick. The
-    /// simulator turns that off in half of its runs, to keep the ordinary path busy.
+    /// Whether a settled ring takes short cuts: [queries](crate::change::Query), [splices](crate::change::Spliced), a sole
+    /// owner's decision in one call, and no proposal for an idle tick. The simulator turns them off in half of its runs, so
+    /// that the ordinary path is tested too.
     pub takes_short_cuts: bool,
     /// Whether a proposal then sends even the smallest values as splices, as in the simulator.
     pub splices_all: bool,
