@@ -16,7 +16,7 @@ pub use shard::{Owned, Shard};
 
 pub use crate::reconfiguration::reconfigurator::control_settings::ControlSettings;
 pub use crate::shard::batch::RepartitionBatch;
-pub use crate::shard::message::{ShardIn, ShardOut, ShardSettings};
+pub use crate::shard::message::{SEND_SOON_WITHIN, ShardIn, ShardOut, ShardSettings};
 pub use crate::shard::shard_of;
 
 use crate::id::ActorId;

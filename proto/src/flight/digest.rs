@@ -50,6 +50,11 @@ impl Digested for ShardOut {
                 put_u64(into, to.0);
                 put_message(into, message);
             }
+            Self::SendSoon { to, message } => {
+                into.push(16);
+                put_u64(into, to.0);
+                put_message(into, message);
+            }
             Self::Reply { caller, result: Ok(reply), hints } => {
                 into.extend([2, *hints]);
                 put_u64(into, caller.0);

@@ -169,10 +169,15 @@ fn waits_for(message: &HeldMessage) -> WaitsFor {
         HeldMessage::Answer(_) => {
             crate::planted!("read-before-it-is-kept", WaitsFor::Persisted, WaitsFor::Nothing)
         }
-        HeldMessage::Out(ShardOut::Send {
-            message: Message { body: Body::Response { id, response }, .. },
-            ..
-        }) => match response {
+        HeldMessage::Out(
+            ShardOut::Send {
+                message: Message { body: Body::Response { id, response }, .. }, ..
+            }
+            | ShardOut::SendSoon {
+                message: Message { body: Body::Response { id, response }, .. },
+                ..
+            },
+        ) => match response {
             Response::Forwarded(_) | Response::Refused(_) => WaitsFor::Nothing,
             // A query sees only decided batches, which a majority has persisted. A promise that is not yet persisted confirms less.
             Response::Queried(_) => WaitsFor::Nothing,
@@ -183,16 +188,23 @@ fn waits_for(message: &HeldMessage) -> WaitsFor {
             _ if id.is_background() => WaitsFor::Synced,
             _ => WaitsFor::Persisted,
         },
-        HeldMessage::Out(ShardOut::Send {
-            message: Message { body: Body::Request { request: Request::Summarize(_), .. }, .. },
-            ..
-        }) => WaitsFor::Persisted,
+        HeldMessage::Out(
+            ShardOut::Send {
+                message: Message { body: Body::Request { request: Request::Summarize(_), .. }, .. },
+                ..
+            }
+            | ShardOut::SendSoon {
+                message: Message { body: Body::Request { request: Request::Summarize(_), .. }, .. },
+                ..
+            },
+        ) => WaitsFor::Persisted,
         HeldMessage::Out(ShardOut::Report(Report::Progress(_) | Report::Stranded(_))) => {
             WaitsFor::Synced
         }
         HeldMessage::Out(ShardOut::Report(Report::Written)) => WaitsFor::Persisted,
         HeldMessage::Out(
             ShardOut::Send { .. }
+            | ShardOut::SendSoon { .. }
             | ShardOut::Reply { .. }
             | ShardOut::Report(Report::OtherRing(_) | Report::Suspect { .. })
             | ShardOut::Lost(..)

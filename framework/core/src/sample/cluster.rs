@@ -337,7 +337,7 @@ impl Cluster {
     fn perform(&mut self, from: Seat, mut out: Outbox<ShardOut>) {
         for order in out.drain() {
             match order {
-                ShardOut::Send { to, message } => {
+                ShardOut::Send { to, message } | ShardOut::SendSoon { to, message } => {
                     self.wire.push_back(Packet { from, to, message });
                 }
                 ShardOut::Report(report) => self.reports.push((from, report)),

@@ -1,5 +1,7 @@
 //! A shard's settings, inputs and outputs.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 
 use crate::app::AppPanic;
@@ -16,6 +18,9 @@ use crate::replica::Loss;
 use crate::shard::batch::RepartitionBatch;
 use crate::storage::{self, Durability};
 use crate::view::View;
+
+/// The longest that a [`ShardOut::SendSoon`] waits for another message.
+pub const SEND_SOON_WITHIN: Duration = Duration::from_millis(2);
 
 /// A shard's settings.
 pub struct ShardSettings {
@@ -108,6 +113,14 @@ pub enum ShardOut {
     /// A request that does not get there must come back as [`ShardIn::Undelivered`]; a response
     /// may be lost.
     Send {
+        /// Which peer.
+        to: Seat,
+        /// The message.
+        message: Message,
+    },
+    /// As [`ShardOut::Send`], but the message may wait for the next one to that peer, or for
+    /// [`SEND_SOON_WITHIN`]. The order on the link is kept.
+    SendSoon {
         /// Which peer.
         to: Seat,
         /// The message.

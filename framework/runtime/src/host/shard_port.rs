@@ -361,7 +361,9 @@ impl NodePort<Shard> for ShardPort {
 
     fn perform(&mut self, now: Now, order: ShardOut, echo: &mut Outbox<ShardIn>) {
         match order {
-            ShardOut::Send { to, message } => self.send(to, message, echo),
+            ShardOut::Send { to, message } | ShardOut::SendSoon { to, message } => {
+                self.send(to, message, echo)
+            }
             ShardOut::Report(report) => self.tell(report),
             ShardOut::AppPanicked(panic) => self.panics.tell(now, &panic),
             ShardOut::RolledBack(partition) => self.log_rollback(now.tick, partition),

@@ -121,18 +121,21 @@ impl Tap {
                 let outcome = result.as_ref().map(|_| "ok".to_owned()).map_err(ToString::to_string);
                 followed.end(now, What::Ended(outcome));
             }
-            ShardOut::Send { to, message: Message { body, .. } } => match (body, followed.within) {
-                (Body::Request { id, request }, _) if followed.is_served_by(*id, request) => {
-                    let hop = Hop { from: self.seat.0, to: to.0, id: id.0 };
-                    self.follow_call(shard, followed, hop, request);
+            ShardOut::Send { to, message: Message { body, .. } }
+            | ShardOut::SendSoon { to, message: Message { body, .. } } => {
+                match (body, followed.within) {
+                    (Body::Request { id, request }, _) if followed.is_served_by(*id, request) => {
+                        let hop = Hop { from: self.seat.0, to: to.0, id: id.0 };
+                        self.follow_call(shard, followed, hop, request);
+                    }
+                    (Body::Response { id, .. }, Some(hop))
+                        if followed.client == Client::Peer(*to, *id) && !followed.has_ended =>
+                    {
+                        followed.end(now, What::Responded(hop));
+                    }
+                    _ => {}
                 }
-                (Body::Response { id, .. }, Some(hop))
-                    if followed.client == Client::Peer(*to, *id) && !followed.has_ended =>
-                {
-                    followed.end(now, What::Responded(hop));
-                }
-                _ => {}
-            },
+            }
             _ => {}
         }
     }

@@ -78,7 +78,9 @@ impl World {
     pub(super) fn perform_shard(&mut self, node: NodeIndex, index: u8) {
         while let Some(order) = self.from_shard.pop() {
             match order {
-                ShardOut::Send { to, message } if to == self.nodes[node.at()].seat => {
+                ShardOut::Send { to, message } | ShardOut::SendSoon { to, message }
+                    if to == self.nodes[node.at()].seat =>
+                {
                     if let ActorId::Shard(index) =
                         actor_of(&message, self.routing(node), self.cluster.shards)
                     {
@@ -88,7 +90,7 @@ impl World {
                 ShardOut::Parcel { to, parcel } => {
                     self.local.push_back((to, ShardIn::Parcel(parcel)))
                 }
-                ShardOut::Send { to, message } => {
+                ShardOut::Send { to, message } | ShardOut::SendSoon { to, message } => {
                     self.look_at_write(node, index, &message);
                     self.look_at_page(node, to, &message);
                     if let Err(Unsent { request: Some(id) }) = self.send(node, to, &message) {

@@ -128,11 +128,16 @@ impl World {
                 ShardOut::Send {
                     message: Message { body: Body::Request { id, request }, .. },
                     ..
+                }
+                | ShardOut::SendSoon {
+                    message: Message { body: Body::Request { id, request }, .. },
+                    ..
                 } => {
                     self.requests.push((id, request));
                 }
                 ShardOut::Report(_) => {}
                 ShardOut::Send { .. }
+                | ShardOut::SendSoon { .. }
                 | ShardOut::AppPanicked(_)
                 | ShardOut::RolledBack(_)
                 | ShardOut::Lost(..) => {

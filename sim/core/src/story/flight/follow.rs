@@ -117,24 +117,26 @@ impl<'a> Follow<'a> {
             | ShardOut::Parcel { .. }
             | ShardOut::Announce { .. }
             | ShardOut::Load(_) => false,
-            ShardOut::Send { to, message } => match &message.body {
-                Body::Request { id, request } => {
-                    let is_about = self.asks(request);
-                    if is_about {
-                        self.ours.insert(*id);
+            ShardOut::Send { to, message } | ShardOut::SendSoon { to, message } => {
+                match &message.body {
+                    Body::Request { id, request } => {
+                        let is_about = self.asks(request);
+                        if is_about {
+                            self.ours.insert(*id);
+                        }
+                        is_about
                     }
-                    is_about
+                    Body::Response { id, response } => {
+                        self.theirs.contains(&(*to, *id)) || self.brings(response)
+                    }
+                    Body::Leaving
+                    | Body::Testimony(_)
+                    | Body::Cast { .. }
+                    | Body::NodeStatus(_)
+                    | Body::Ring(_)
+                    | Body::Paxos(_) => false,
                 }
-                Body::Response { id, response } => {
-                    self.theirs.contains(&(*to, *id)) || self.brings(response)
-                }
-                Body::Leaving
-                | Body::Testimony(_)
-                | Body::Cast { .. }
-                | Body::NodeStatus(_)
-                | Body::Ring(_)
-                | Body::Paxos(_) => false,
-            },
+            }
         }
     }
 

@@ -308,6 +308,7 @@ fn the_panic_of_an_app_is_one_of_the_replay_too_and_both_go_on() {
             Some(if result.is_ok() { "done" } else { "failed" }.into())
         }
         ShardOut::Send { .. }
+        | ShardOut::SendSoon { .. }
         | ShardOut::Report(_)
         | ShardOut::Persist(_)
         | ShardOut::Parcel { .. }

@@ -72,7 +72,7 @@ impl<'a> Words<'a> {
         }
         if let Orders::Shard(orders) = &turn.orders {
             for order in orders {
-                if let ShardOut::Send { to, message } = order {
+                if let ShardOut::Send { to, message } | ShardOut::SendSoon { to, message } = order {
                     self.expect(message, |id| ReplyRecipient::Own(*to, id));
                 }
             }
@@ -213,7 +213,9 @@ impl<'a> Words<'a> {
 
     fn shard_order(&self, order: &ShardOut) -> String {
         match order {
-            ShardOut::Send { to, message } => self.said(*to, message),
+            ShardOut::Send { to, message } | ShardOut::SendSoon { to, message } => {
+                self.said(*to, message)
+            }
             ShardOut::RolledBack(partition) => {
                 format!("partition {partition} was rolled back, and recovers")
             }
