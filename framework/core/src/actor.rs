@@ -49,6 +49,12 @@ impl Instant {
     pub fn since(self, earlier: Self) -> Duration {
         Duration::from_nanos(self.0.saturating_sub(earlier.0))
     }
+
+    /// The same in whole milliseconds.
+    #[inline]
+    pub(crate) fn millis_since(self, earlier: Self) -> u64 {
+        self.0.saturating_sub(earlier.0) / 1_000_000
+    }
 }
 
 impl Add<Duration> for Instant {
@@ -65,7 +71,7 @@ impl Add<Duration> for Instant {
 #[inline]
 pub(crate) fn earliest<const N: usize>(all: [Option<Instant>; N]) -> Option<Instant> {
     let at = all.iter().fold(u64::MAX, |at, it| at.min(it.map_or(u64::MAX, |it| it.0)));
-    all.iter().any(Option::is_some).then_some(Instant(at))
+    (at < u64::MAX || all.iter().any(Option::is_some)).then_some(Instant(at))
 }
 
 /// A reading of a node's wall clock, in milliseconds since the Unix epoch.

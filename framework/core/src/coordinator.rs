@@ -9,6 +9,7 @@
 mod begin;
 mod cache;
 mod change;
+mod direct;
 mod first_reply;
 mod forward;
 mod latency;
@@ -40,9 +41,9 @@ use std::time::Duration;
 use ahash::AHashMap;
 use bytes::Bytes;
 
+pub(crate) use direct::{Direct, Urgency};
 pub use message::{Abandon, Ask, In, Out};
 pub use op::Client;
-pub(crate) use steady::OwnReplicas;
 pub use whereabouts::Whereabouts;
 
 use crate::actor::{Actor, Instant, Now, Outbox, earliest};
@@ -67,6 +68,7 @@ use proposers::Proposers;
 use queries::Queries;
 use relay::Contacts;
 use seal::Sealed;
+use steady::Briefs;
 use timers::Timers;
 use unconfirmed::Unconfirmed;
 
@@ -163,8 +165,7 @@ pub struct Coordinator {
     view: View,
     /// Whether that view allows the short cuts of `steady.rs`.
     takes_short_cuts: bool,
-    /// Whether each partition has one owner.
-    is_alone: bool,
+    briefs: Briefs,
     queries: Queries,
     clock: Clock,
     ids: RequestIds,
@@ -222,7 +223,7 @@ impl Coordinator {
             apps,
             view: View::default(),
             takes_short_cuts: false,
-            is_alone: false,
+            briefs: Briefs::new(actor, node),
             queries: Queries::new(seat),
             clock: Clock::default(),
             ids: RequestIds::new(actor, node),
@@ -239,7 +240,7 @@ impl Coordinator {
             retiring: retire::Retiring::default(),
             sealed: Sealed::default(),
             from_proposers: Outbox::new(),
-            tickets: Tickets::default(),
+            tickets: Tickets::new(seat),
             contacts: Contacts::new(seat),
             panics: Vec::new(),
             hears_of_own: false,
@@ -281,22 +282,31 @@ impl Coordinator {
     /// Whether a command waits for the answer to the request `id`, and has time left.
     #[must_use]
     pub fn awaits(&self, now: Now, id: RequestId) -> bool {
-        self.ops.get(&id).is_some_and(|op| now.tick < op.deadline) || self.proposers.awaits(id)
+        self.ops.get(&id).is_some_and(|op| now.tick < op.deadline)
+            || self.briefs.get(id).is_some_and(|it| now.tick < it.began_at + it.ask.timeout)
+            || self.proposers.awaits(id)
     }
 
     /// The number of commands in flight.
     #[must_use]
     pub fn inflight(&self) -> usize {
-        self.ops.len() + self.queries.size().0
+        self.ops.len() + self.queries.size().0 + self.briefs.size().0
+    }
+
+    /// The bytes of the commands in flight.
+    #[inline]
+    fn inflight_bytes(&self) -> usize {
+        self.bytes + self.queries.size().1 + self.briefs.size().1
     }
 
     /// The state held for commands in flight, for inspection.
     #[must_use]
     pub fn under_way(&self) -> UnderWay {
+        let callers = self.briefs.iter().filter(|(_, it)| matches!(it.client, Client::Caller(_)));
         UnderWay {
             commands: self.inflight(),
-            bytes: self.bytes + self.queries.size().1,
-            clients: self.clients.len() + self.queries.size().0,
+            bytes: self.inflight_bytes(),
+            clients: self.clients.len() + self.queries.size().0 + callers.count(),
             unconfirmed: self.unconfirmed.len(),
         }
     }
@@ -339,7 +349,7 @@ impl Coordinator {
 
     #[inline]
     fn has_room_for(&self, ask: &Ask) -> bool {
-        let bytes = (self.bytes + self.queries.size().1).saturating_add(ask.command.len());
+        let bytes = self.inflight_bytes().saturating_add(ask.command.len());
         self.inflight() < self.settings.inflight_max
             && (self.inflight() == 0 || bytes <= self.settings.inflight_bytes_max)
     }
@@ -423,7 +433,18 @@ impl Coordinator {
         self.timers.tidy(|id| self.ops.contains_key(&id));
     }
 
+    /// Whether a command of `client` has not ended. It may have come in this very turn.
+    #[inline]
+    fn is_under_way(&mut self, client: Client) -> bool {
+        if !self.untimed.is_empty() {
+            self.end_turn();
+        }
+        self.clients.contains_key(&client)
+    }
+
     fn abandon(&mut self, now: Now, whose: Abandon, out: &mut Outbox<Out>) {
+        self.build_ops();
+        self.end_turn();
         let client = match whose {
             Abandon::Caller(caller) => Client::Caller(caller),
             Abandon::Peer(seat, id) => Client::Peer(seat, id),
@@ -472,9 +493,8 @@ impl Actor for Coordinator {
                 self.take(now, Client::Caller(caller), ask, Handed::default(), out);
             }
             In::Forwarded { from, id, ask, stamp, change } => {
-                // The first copy of a duplicate may have come in this very turn. It will be answered.
-                self.end_turn();
-                if self.clients.contains_key(&Client::Peer(from, id)) {
+                // The first copy of a duplicate will be answered.
+                if self.is_under_way(Client::Peer(from, id)) {
                     return reached(Mark::ForwardTwice);
                 }
                 let handed = Handed { stamp, change: change.map(|change| *change), silent: None };
@@ -506,10 +526,12 @@ impl Actor for Coordinator {
             unconfirmed,
             proposers,
             self.queries.deadline(),
+            self.briefs.deadline(),
         ])
     }
 
     fn wake(&mut self, now: Now, out: &mut Outbox<Out>) {
+        self.build_due_ops(now);
         self.end_turn();
         self.unconfirmed.wake(now, out);
         self.wake_queries(now, out);

@@ -207,6 +207,18 @@ impl RequestId {
         Self(count << 8 | low)
     }
 
+    /// The id that its actor draws so many after this one.
+    #[inline]
+    pub(crate) fn later_by(self, count: usize) -> Self {
+        Self(self.0 + ((count as u64) << 8))
+    }
+
+    /// The inverse of [`Self::later_by`]. It is huge or `None` for an earlier id, and for that of another actor.
+    #[inline]
+    pub(crate) fn count_after(self, earlier: Self) -> Option<usize> {
+        self.0.wrapping_sub(earlier.0).rotate_right(8).try_into().ok()
+    }
+
     /// The same request as background work.
     #[must_use]
     pub fn in_background(self) -> Self {

@@ -15,7 +15,7 @@ use crate::app::Apps;
 use crate::id::PartitionId;
 use crate::key::Partitions;
 use crate::reconfiguration::node_status::Capacity;
-use crate::replica::{LocalReplicas, Pressure, ReplicaStore};
+use crate::replica::{LocalReplicas, Pressure, ReplicaStore, Room};
 use crate::table::groups::Groups;
 use eviction::Eviction;
 use limit::MemoryUse;
@@ -93,6 +93,12 @@ impl Memory {
     #[inline]
     pub fn pressure(&self, cached_bytes: u64) -> Pressure {
         self.usage.pressure(cached_bytes)
+    }
+
+    /// Whether no limit or quota keeps a write out, while no values are evicted.
+    #[inline]
+    pub fn has_room(&self) -> bool {
+        self.usage.room(0) == Room::Free && self.quotas.full().is_none()
     }
 
     /// The groups that must not grow.

@@ -33,6 +33,7 @@ mod inject;
 mod inspect;
 mod latency;
 mod lifecycle;
+mod linger;
 mod linking;
 mod loading;
 pub mod losses;
@@ -452,6 +453,12 @@ impl World {
             NodeEvent::Release { start, index } => {
                 if self.nodes[node.at()].life_of(start).is_some() {
                     self.release_shard(node, index);
+                }
+            }
+            NodeEvent::Flush { start, index } => {
+                if self.nodes[node.at()].life_of(start).is_some() {
+                    self.flush(node, index, None);
+                    self.end_shard_turn(node, index);
                 }
             }
             NodeEvent::WakeService => self.tell_service(node, ServiceEvent::Wake),

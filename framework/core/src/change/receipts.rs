@@ -86,13 +86,26 @@ struct Session {
     since: Option<Instant>,
 }
 
+impl Session {
+    /// The index of the reply to the command `number`, or where it belongs. That is usually the end.
+    #[inline]
+    fn place_of(&self, number: u64) -> Result<usize, usize> {
+        match self.replies.back() {
+            Some((last, _)) if *last >= number => {
+                self.replies.binary_search_by_key(&number, |(number, _)| *number)
+            }
+            Some(_) | None => Err(self.replies.len()),
+        }
+    }
+}
+
 impl Receipts {
     pub fn seen(&self, ticket: Ticket) -> Seen {
         let Ok(at) = self.sessions.binary_search_by_key(&ticket.origin, |it| it.origin) else {
             return Seen::Never;
         };
-        let Session { floor, replies, .. } = &self.sessions[at];
-        match replies.binary_search_by_key(&ticket.number, |(number, _)| *number) {
+        let session @ Session { floor, replies, .. } = &self.sessions[at];
+        match session.place_of(ticket.number) {
             Ok(at) => match &replies[at].1 {
                 Some(reply) => Seen::Replied(Bytes::copy_from_slice(reply)),
                 None => Seen::Ended,
@@ -147,9 +160,13 @@ impl Receipts {
         });
         let session = &mut self.sessions[at];
         session.floor = session.floor.max(floor);
-        if let Err(at) = session.replies.binary_search_by_key(&number, |(number, _)| *number) {
-            session.replies.insert(at, (number, receipt.reply.as_deref().map(ShortBytes::from)));
-            let held_ms = session.since.replace(now).map_or(0, |it| now.since(it).as_millis());
+        if let Err(at) = session.place_of(number) {
+            let reply = (number, receipt.reply.as_deref().map(ShortBytes::from));
+            match at == session.replies.len() {
+                true => session.replies.push_back(reply),
+                false => session.replies.insert(at, reply),
+            }
+            let held_ms = session.since.replace(now).map_or(0, |it| now.millis_since(it));
             let left_ms = session.keep_ms.saturating_sub(held_ms.try_into().unwrap_or(u32::MAX));
             session.keep_ms = left_ms.max(receipt.keep_ms);
         }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use smallvec::SmallVec;
 
 use crate::actor::Wall;
 use crate::change::{Ballot, Check, Slot, Splicing};
@@ -46,7 +47,7 @@ pub struct Job {
     /// The lowest version for the writes.
     pub version: Version,
     /// The commands.
-    pub commands: Vec<Command>,
+    pub commands: SmallVec<[Command; 1]>,
     /// Records that a check has brought, to be merged first.
     pub newer: Vec<Entry>,
     /// Whether an earlier job was not decided, so that the apps' own fields may be ahead.
@@ -73,7 +74,7 @@ pub struct Command {
 #[derive(Debug, Default)]
 pub struct Computed {
     /// The results of the first commands, at least one. The others belong in another batch.
-    pub results: Vec<Ran>,
+    pub results: SmallVec<[Ran; 1]>,
     /// The records written, in key order.
     pub writes: Vec<Entry>,
     /// Some of them again, each with a [splice](crate::change::Spliced) for its value.

@@ -1,13 +1,11 @@
 //! Starting a command or a retry: finds its replicas and decides whether this node coordinates.
 
-use std::time::Duration;
-
 use smallvec::SmallVec;
 
 use crate::actor::{Now, Outbox};
 use crate::app::{Kind, Plan};
 use crate::coordinator::change::Change;
-use crate::coordinator::op::{Again, Client, Op, Stage};
+use crate::coordinator::op::{Again, Client, Op};
 use crate::coordinator::{Ask, Coordinator, Handed, Out};
 use crate::failure::Failure;
 use crate::id::{Epoch, NamespaceId, PartitionId, Seat};
@@ -27,44 +25,11 @@ impl Coordinator {
         out: &mut Outbox<Out>,
     ) {
         let is_sloppy = self.is_sloppy(client, ask.plan, (ask.app, &ask.command));
-        let is_clocked = ask.plan.kind == Kind::Clocked;
         // An older replica would store a probe, and an older owner cannot lead.
-        let is_new = is_clocked || ask.plan.kind == Kind::Led;
-        let mut op = Box::new(Op {
-            client,
-            app: ask.app,
-            key: ask.key,
-            partition: ring.partition(ask.key),
-            plan: if is_clocked { Plan { kind: Kind::Write, ..ask.plan } } else { ask.plan },
-            namespace: ask.namespace,
-            defined_at: ask.defined_at,
-            command: ask.command,
-            change: change.map(Change::from),
-            is_settled: false,
-            given,
-            deadline: now.tick + ask.timeout,
-            replicas: SmallVec::new(),
-            quorums: Quorums::default(),
-            layout_epoch: Epoch::NONE,
-            primary: 0,
-            is_maybe_written: false,
-            is_interrupted: false,
-            refusal: None,
-            turned_away: Replicas::default(),
-            kept: Replicas::default(),
-            full: Replicas::default(),
-            is_out_of_memory: false,
-            was_parked: false,
-            pause: Duration::ZERO,
-            goes_on_at: None,
-            is_sloppy,
-            is_clocked,
-            was_early: false,
-            late: Replicas::default(),
-            first_reply: None,
-            silent,
-            stage: Stage::ExecuteAndReplicate,
-        });
+        let is_new = matches!(ask.plan.kind, Kind::Clocked | Kind::Led);
+        let mut op = Op::new(now.tick, client, ask, ring);
+        (op.change, op.given) = (change.map(Change::from), given);
+        (op.is_sloppy, op.silent) = (is_sloppy, silent);
         if is_new && self.view.health.has_old_wire() {
             return self.end(&op, Err(Failure::OldWire), out);
         }

@@ -1,17 +1,18 @@
 //! A command that is a [change](crate::change): its ticket, its time at the local proposer, and its
 //! end. `relay.rs` chooses the proposer.
 
-use std::collections::BTreeSet;
+use std::collections::VecDeque;
 use std::time::Duration;
 
+use ahash::AHashMap;
 use bytes::Bytes;
 
 use crate::actor::{Actor, Now, Outbox};
 use crate::app::{Answers, Kind, Plan};
 use crate::change::{Command, Relayed, Ticket};
 use crate::coordinator::op::{Again, Client, Op, Stage};
-use crate::coordinator::proposers::{self, Outcome, RegisterId, Waiting};
-use crate::coordinator::{Ask, Coordinator, Handed, Out, Verdict};
+use crate::coordinator::proposers::{self, Needs, Outcome, RegisterId, Waiting};
+use crate::coordinator::{Ask, Coordinator, Handed, Out, Verdict, finish};
 use crate::failure::Failure;
 use crate::id::{ActorId, AppId, CallerId, NamespaceId, NodeId, PartitionId, RequestId, Seat};
 use crate::quorum::{Need, Replicas, Tally};
@@ -70,25 +71,47 @@ impl From<Relayed> for Change {
 }
 
 /// The tickets of this node's own changes that have not ended.
-#[derive(Default)]
 pub(super) struct Tickets {
     last: u64,
-    open: BTreeSet<(NodeId, u64)>,
+    /// The numbers of each origin, in order.
+    open: AHashMap<NodeId, VecDeque<u64>>,
 }
 
 impl Tickets {
+    pub fn new(seat: Seat) -> Self {
+        let open = AHashMap::with_hasher(ahash::RandomState::with_seeds(seat.0, 0, 0, 0));
+        Self { last: 0, open }
+    }
+
+    #[inline]
     fn draw(&mut self, origin: NodeId) -> Ticket {
         self.last += 1;
-        self.open.insert((origin, self.last));
-        let (_, floor) = self.open.range((origin, 0)..).next().expect("one was just added");
-        Ticket { origin, number: self.last, floor: *floor }
+        let open = self.open.entry(origin).or_default();
+        open.push_back(self.last);
+        Ticket { origin, number: self.last, floor: open[0] }
     }
 
     /// Notes that `op` has ended.
     pub fn end(&mut self, op: &Op) {
         if let Some(ticket) = op.ticket().filter(|_| !op.is_relayed()) {
-            self.open.remove(&(ticket.origin, ticket.number));
+            self.close(ticket);
         }
+    }
+
+    /// Notes that the change with this ticket has ended.
+    #[inline]
+    pub fn close(&mut self, Ticket { origin, number, .. }: Ticket) {
+        let Some(open) = self.open.get_mut(&origin) else { return };
+        if open.front() == Some(&number) {
+            open.pop_front();
+        } else if let Ok(at) = open.binary_search(&number) {
+            open.remove(at);
+        }
+    }
+
+    /// Forgets the origins without open tickets. Their partitions may be gone.
+    pub fn tidy(&mut self) {
+        self.open.retain(|_, open| !open.is_empty());
     }
 }
 
@@ -120,8 +143,7 @@ impl Coordinator {
             if self.view.health.has_old_wire() {
                 return self.end(&op, Err(Failure::OldWire), out);
             }
-            let ticket = Some(self.tickets.draw(self.origin_in(op.partition)));
-            op.change = Some(Relayed { ticket, detours: 0 }.into());
+            op.change = Some(self.draw_ticket(op.partition).into());
             op.is_sloppy = false;
         }
         if op.plan.writes() && self.view.ring.as_ref().is_some_and(|ring| ring.is_paused()) {
@@ -131,6 +153,12 @@ impl Coordinator {
         }
         op.change.iter_mut().for_each(|change| change.tried = Replicas::default());
         self.route(now, op, None, out);
+    }
+
+    /// What a change of this node's own sets out with.
+    #[inline]
+    pub(super) fn draw_ticket(&mut self, partition: PartitionId) -> Relayed {
+        Relayed { ticket: Some(self.tickets.draw(self.origin_in(partition))), detours: 0 }
     }
 
     /// The origin of this shard's tickets in `partition`. The receipts of several partitions and shards
@@ -152,8 +180,7 @@ impl Coordinator {
 
     /// Has a read run by the proposer, whose records are complete.
     pub(super) fn read_as_change(&mut self, op: &mut Op) -> Verdict {
-        let ticket = Some(self.tickets.draw(self.origin_in(op.partition)));
-        let change = Relayed { ticket, detours: 0 }.into();
+        let change = self.draw_ticket(op.partition).into();
         op.change = Some(Change { purpose: Purpose::Read, ..change });
         Verdict::BeginAnew
     }
@@ -217,7 +244,8 @@ impl Coordinator {
         };
         let change = op.ticket().map(command);
         let has_caller = op.client != Client::Caller(CallerId::NOBODY);
-        let waiting = Waiting { id: self.id_for(&op), deadline: op.deadline, change, has_caller };
+        let (id, deadline) = (self.id_for(&op), op.deadline);
+        let waiting = Waiting { id, deadline, change, has_caller, needs: Needs::Outcome };
         let register = self.register_of(&op);
         op.enter(Stage::Propose);
         self.keep(waiting.id, op);
@@ -231,41 +259,53 @@ impl Coordinator {
     /// Acts on the proposers' outputs, until none are left.
     pub(super) fn route_proposers(&mut self, now: Now, out: &mut Outbox<Out>) {
         while let Some(order) = self.from_proposers.pop() {
-            match order {
-                proposers::Out::Send { to, id, partition, request } => {
-                    self.send(partition, to, id, request, out);
-                }
-                proposers::Out::Task { id, register: (partition, n), task } => {
-                    out.push(Out::Task { id, partition, n, task });
-                }
-                proposers::Out::Missed { partition, owner } => {
-                    out.push(Out::Missed { partition, owner })
-                }
-                proposers::Out::Prepared => self.counters.ballots += 1,
-                proposers::Out::Decided { id, partition, replicas, tally, has_writes } => {
-                    self.counters.batches += u64::from(has_writes);
-                    self.unconfirmed.written(now, id, (partition, &replicas, None), tally, out);
-                }
-                proposers::Out::Sends { bytes } => self.contacts.note_proposal(now, bytes),
-                proposers::Out::HeldUp { id, span } => self.say_held_up(now, id, span, out),
-                proposers::Out::Ended { id, outcome, was_proposed } => {
-                    if let Some(mut op) = self.remove(id) {
-                        op.is_maybe_written |= was_proposed;
-                        self.proposed(now, id, op, outcome, out);
-                    }
-                }
+            self.follow_proposer(now, order, out);
+        }
+    }
+
+    pub(super) fn follow_proposer(
+        &mut self,
+        now: Now,
+        order: proposers::Out,
+        out: &mut Outbox<Out>,
+    ) {
+        match order {
+            proposers::Out::Send { to, id, partition, request } => {
+                self.send(partition, to, id, request, out);
+            }
+            proposers::Out::Task { id, register: (partition, n), task } => {
+                out.push(Out::Task { id, partition, n, task });
+            }
+            proposers::Out::Missed { partition, owner } => {
+                out.push(Out::Missed { partition, owner })
+            }
+            proposers::Out::Prepared => self.counters.ballots += 1,
+            proposers::Out::Decided { id, partition, replicas, tally, has_writes } => {
+                self.counters.batches += u64::from(has_writes);
+                self.unconfirmed.written(now, id, (partition, &replicas, None), tally, out);
+            }
+            proposers::Out::Sends { bytes } => self.contacts.note_proposal(now, bytes),
+            proposers::Out::HeldUp { id, span } => self.say_held_up(now, id, span, out),
+            proposers::Out::Replied { id, reply } => match self.end_brief(id) {
+                Some(client) => finish(client, Ok(reply), 0, out),
+                None => self.end_proposed(now, (id, true), Outcome::Replied(reply), out),
+            },
+            proposers::Out::Ended { id, outcome, was_proposed } => {
+                self.build_op(id);
+                self.end_proposed(now, (id, was_proposed), outcome, out);
             }
         }
     }
 
-    fn proposed(
+    fn end_proposed(
         &mut self,
         now: Now,
-        id: RequestId,
-        mut op: Box<Op>,
+        (id, was_proposed): (RequestId, bool),
         outcome: Outcome,
         out: &mut Outbox<Out>,
     ) {
+        let Some(mut op) = self.remove(id) else { return };
+        op.is_maybe_written |= was_proposed;
         let own = op.index_of(self.seat).expect("only an owner proposes");
         let (acked, wanted) = op.progress();
         let timed_out = Failure::TimedOut { acked, wanted, may_have_happened: false };

@@ -18,7 +18,8 @@ pub use stage::{
 };
 
 use crate::actor::Instant;
-use crate::app::Plan;
+use crate::app::{Kind, Plan};
+use crate::coordinator::Ask;
 use crate::coordinator::change::Change;
 use crate::failure::Failure;
 use crate::id::{AppId, CallerId, Epoch, NamespaceId, PartitionId, RequestId, Seat};
@@ -26,6 +27,7 @@ use crate::key::Key;
 use crate::peer::GivenStamp;
 use crate::quorum::{Quorums, Replicas};
 use crate::refusal::Refusal;
+use crate::ring::Ring;
 
 /// The client waiting for the outcome.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -90,7 +92,7 @@ pub struct Op {
     pub goes_on_at: Option<Instant>,
     /// Whether fallbacks may acknowledge the write. See `sloppy.rs`.
     pub is_sloppy: bool,
-    /// Whether it was planned as [`Kind::Clocked`](crate::app::Kind::Clocked). It runs as a write whose
+    /// Whether it was planned as [`Kind::Clocked`]. It runs as a write whose
     /// first attempt only asks for versions.
     pub is_clocked: bool,
     /// Whether it has waited for the ring to get its namespace.
@@ -158,6 +160,46 @@ fn may_be_done_all_the_same(refusal: Refusal) -> bool {
 }
 
 impl Op {
+    /// A command that has no replicas yet.
+    pub fn new(began_at: Instant, client: Client, ask: Ask, ring: &Ring) -> Box<Self> {
+        let is_clocked = ask.plan.kind == Kind::Clocked;
+        Box::new(Self {
+            client,
+            app: ask.app,
+            key: ask.key,
+            partition: ring.partition(ask.key),
+            plan: if is_clocked { Plan { kind: Kind::Write, ..ask.plan } } else { ask.plan },
+            namespace: ask.namespace,
+            defined_at: ask.defined_at,
+            command: ask.command,
+            change: None,
+            is_settled: false,
+            given: None,
+            deadline: began_at + ask.timeout,
+            replicas: SmallVec::new(),
+            quorums: Quorums::default(),
+            layout_epoch: Epoch::NONE,
+            primary: 0,
+            is_maybe_written: false,
+            is_interrupted: false,
+            refusal: None,
+            turned_away: Replicas::default(),
+            kept: Replicas::default(),
+            full: Replicas::default(),
+            is_out_of_memory: false,
+            was_parked: false,
+            pause: Duration::ZERO,
+            goes_on_at: None,
+            is_sloppy: false,
+            is_clocked,
+            was_early: false,
+            late: Replicas::default(),
+            first_reply: None,
+            silent: None,
+            stage: Stage::ExecuteAndReplicate,
+        })
+    }
+
     /// When the command next needs attention if no response arrives.
     pub fn due(&self) -> Instant {
         let due = match &self.stage {

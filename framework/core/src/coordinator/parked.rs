@@ -38,6 +38,7 @@ const PAUSE_MAX: Duration = Duration::from_millis(100);
 impl Coordinator {
     /// Handles a change of the ring or of peer health.
     pub(super) fn see(&mut self, now: Now, view: View, out: &mut Outbox<Out>) {
+        self.build_ops();
         let mut before = std::mem::replace(&mut self.view, view);
         if let Some(ring) = self.view.ring.clone()
             && before.ring.take_if(|it| it.partitioning() != ring.partitioning()).is_some()
@@ -56,6 +57,7 @@ impl Coordinator {
             return;
         }
         self.sealed.see(&ring);
+        self.tickets.tidy();
         let mut ids: Vec<_> = self.ops.keys().copied().collect();
         ids.sort_unstable();
         for id in ids {

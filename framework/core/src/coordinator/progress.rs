@@ -45,6 +45,7 @@ impl Coordinator {
         if from != self.seat && switched_on(Mark::LinkThoughtLost) {
             return self.link_lost(now, from, out);
         }
+        self.build_op(id);
         let is_awaited = self.proposers.awaits(id);
         // A busy proposer also answers changes that have timed out here.
         let is_forwarded = matches!(response, Response::Forwarded(_));
@@ -108,6 +109,7 @@ impl Coordinator {
         may_have_arrived: bool,
         out: &mut Outbox<Out>,
     ) {
+        self.build_op(id);
         let Some(mut op) = self.remove(id) else {
             self.tell_proposers(now, proposers::In::Undelivered { to, id });
             self.lose_queries(now, (to, Some(id)), out);
@@ -140,6 +142,7 @@ impl Coordinator {
 
     /// Treats every request in flight to `seat` as lost, in id order.
     pub(super) fn link_lost(&mut self, now: Now, seat: Seat, out: &mut Outbox<Out>) {
+        self.build_ops();
         self.unconfirmed.link_lost(seat, out);
         self.tell_proposers(now, proposers::In::LinkLost(seat));
         let waits = |op: &Op| op.index_of(seat).is_some_and(|index| op.waits_for(index));

@@ -12,6 +12,7 @@
 //! trips than a quiet one.
 
 mod batch;
+mod proposal;
 mod rivalry;
 mod round;
 
@@ -23,9 +24,8 @@ use bytes::Bytes;
 use smallvec::SmallVec;
 
 use crate::actor::{Instant, Now, Outbox, Wall};
-use crate::change::{
-    Ballot, Batch, Previous, Receipts, Slot, Snapshot, Spliced, Step, TaskResult, Vote,
-};
+use crate::change::{Ballot, Batch, Receipts, Slot, Snapshot, TaskResult, Vote};
+use crate::coordinator::Direct;
 use crate::coordinator::begin::replicas_of;
 use crate::coordinator::latency::Patience;
 use crate::coordinator::proposers::{Out, Outcome, RegisterId, Waiting};
@@ -37,7 +37,7 @@ use crate::quorum::{Need, Quorums, Replicas, Tally};
 use crate::rare::{Mark, reached};
 use crate::refusal::Refusal;
 use crate::ring::Ring;
-use crate::view::Health;
+use crate::view::{Health, View};
 use crate::watermarks::Watermark;
 pub(super) use batch::LongReplies;
 use batch::{Checking, Taken};
@@ -53,6 +53,8 @@ pub(super) struct Context<'a> {
     pub patience: Patience,
     pub takes_short_cuts: bool,
     pub ids: &'a mut RequestIds,
+    /// Present on a short cut.
+    pub direct: Option<&'a mut dyn Direct>,
     pub out: &'a mut Outbox<Out>,
 }
 
@@ -64,6 +66,10 @@ pub(super) struct Proposer {
     quorums: Quorums,
     /// This node's index among the replicas.
     own: u8,
+    /// How long a round may take.
+    round_trip: Duration,
+    /// The acceptors that were the last majority. The others' proposals may wait a moment.
+    quickest: Replicas,
     /// The highest ballot seen.
     highest: Ballot,
     term: Option<Term>,
@@ -136,9 +142,10 @@ impl Proposer {
     pub fn new(
         seat: Seat,
         register @ (partition, n): RegisterId,
-        ring: &Ring,
+        View { ring, health, .. }: &View,
         long_replies: Option<LongReplies>,
     ) -> Self {
+        let ring = ring.as_ref().expect("a command is routed under a ring");
         let mut replicas = SmallVec::new();
         let then = Some((ring.next_register(n), Need::Majority));
         let quorums = replicas_of(ring, partition, (n, Need::Majority), then, &mut replicas);
@@ -147,6 +154,8 @@ impl Proposer {
             register,
             layout_epoch: ring.layout_epoch(partition),
             own: own.expect("only an owner proposes").0,
+            round_trip: health.round_trip_of_most(&replicas),
+            quickest: quorums.all(),
             replicas,
             quorums,
             highest: Ballot::default(),
@@ -167,6 +176,11 @@ impl Proposer {
     pub fn into_long_replies(mut self, now: Instant) -> Option<LongReplies> {
         self.end_term(now);
         self.long_replies
+    }
+
+    /// Follows the measured round trips.
+    pub fn measure(&mut self, health: &Health) {
+        self.round_trip = health.round_trip_of_most(&self.replicas);
     }
 
     /// Whether its layout is that of `ring`.
@@ -233,8 +247,7 @@ impl Proposer {
                     );
                 }
                 None => {
-                    let round_trip = self.round_trip(cx);
-                    let task = self.rivalry.volunteer(cx.now.tick, cx.patience, round_trip);
+                    let task = self.rivalry.volunteer(cx.now.tick, cx.patience, self.round_trip);
                     self.begin_task(Phase::Volunteer, task, cx);
                 }
             }
@@ -252,7 +265,7 @@ impl Proposer {
             }
             Ok(TaskResult::Wait) => {
                 self.rivalry.wait(cx.now.tick);
-                match self.rivalry.has_waited(cx.now.tick, cx.patience, self.round_trip(cx)) {
+                match self.rivalry.has_waited(cx.now.tick, cx.patience, self.round_trip) {
                     true => self.resign(&Outcome::Early, cx),
                     false => self.begin_yield(cx),
                 }
@@ -316,6 +329,14 @@ impl Proposer {
                 self.agree(index, cx);
             }
             (Vote::Outbid(_) | Vote::Promise(_) | Vote::Checked(_), _) => {}
+        }
+    }
+
+    /// Takes an acceptance in the open round.
+    #[inline]
+    pub fn accepted(&mut self, from: Seat, cx: &mut Context<'_>) {
+        if let Some(index) = self.index_of(from) {
+            self.agree(index, cx);
         }
     }
 
@@ -389,91 +410,6 @@ impl Proposer {
         }
     }
 
-    fn propose(&mut self, batch: Arc<Batch>, cx: &mut Context<'_>) {
-        self.propose_spliced(batch, Vec::new(), cx);
-    }
-
-    /// Proposes `batch`. The first request to each peer has `splices` in place of their records.
-    fn propose_spliced(&mut self, batch: Arc<Batch>, splices: Vec<Entry>, cx: &mut Context<'_>) {
-        let spliced = (!splices.is_empty()).then(|| Arc::new(Spliced::of(&batch, splices)));
-        let term = self.term();
-        term.slot = term.slot.next();
-        let slot = term.slot;
-        let (previous, behind) = (term.decided, term.behind);
-        let Some(spliced) = spliced else {
-            return self.begin_round(Phase::Propose(slot, batch), cx);
-        };
-        let id = self.open_round(Phase::Propose(slot, batch), cx);
-        let whole = behind.and(Replicas::only(self.own));
-        self.send(whole, cx);
-        for index in self.quorums.all().without(whole).iter() {
-            self.request(
-                index,
-                id,
-                Step::Splice { slot, previous, batch: Arc::clone(&spliced) },
-                cx,
-            );
-        }
-    }
-
-    fn propose_nothing(&mut self, cx: &mut Context<'_>) {
-        let latest = self.term().last.latest;
-        self.propose(Arc::new(Batch { latest, ..Batch::default() }), cx);
-    }
-
-    /// The last decided batch, as the acceptor `index` must be told it.
-    fn previous_for(&mut self, index: u8) -> Previous {
-        let term = self.term();
-        if !term.behind.contains(index) && !term.slot.is_first() {
-            return Previous::Slot(term.decided);
-        }
-        term.behind = term.behind.without(Replicas::only(index));
-        let Batch { writes, latest, .. } = &*term.last;
-        let receipts = term.receipts.all();
-        Previous::Batch(Arc::new(Batch { writes: writes.clone(), receipts, latest: *latest }))
-    }
-
-    fn decide(&mut self, round: &Round, slot: Slot, batch: &Arc<Batch>, cx: &mut Context<'_>) {
-        let term = self.term();
-        // An acceptor that has missed the last decision shows only by accepting this batch that it has those writes.
-        let follows_writes = !term.last.writes.is_empty();
-        (term.decided, term.last) = (slot, Arc::clone(batch));
-        term.receipts.add(cx.now.tick, &batch.receipts);
-        for index in self.quorums.all().iter() {
-            self.request(index, round.id, Step::Decide(slot), cx);
-        }
-        let has_writes = !batch.writes.is_empty();
-        if has_writes || follows_writes {
-            let (id, partition, replicas) = (round.id, self.register.0, self.replicas.clone());
-            cx.out.push(Out::Decided {
-                id,
-                partition,
-                replicas,
-                tally: round.final_tally(),
-                has_writes,
-            });
-        }
-        if let Some(next) = self.term().held_back.take() {
-            return self.propose(next, cx);
-        }
-        if !self.taken.is_empty() {
-            self.rivalry.succeed();
-        }
-        self.has_failed &= batch.receipts.is_empty() || slot.is_first();
-        self.end_decided(batch, round.tally.agreed(), cx);
-    }
-
-    /// Gives the commands of `batch` their replies.
-    fn end_decided(&mut self, batch: &Arc<Batch>, accepted: Replicas, cx: &mut Context<'_>) {
-        let bases = (!self.bases.is_empty()).then(|| Arc::from(std::mem::take(&mut self.bases)));
-        for Taken { waiting, reply, .. } in self.taken.drain(..) {
-            let (batch, bases) = (Arc::clone(batch), bases.clone());
-            let outcome = Outcome::Decided { reply, batch, bases, accepted };
-            let was_proposed = accepted != Replicas::default();
-            cx.out.push(Out::Ended { id: waiting.id, outcome, was_proposed });
-        }
-    }
-
     /// Ends a round that cannot get a majority.
     ///
     /// The acceptors may be unable to take this very batch, for example because it is too large. So it
@@ -494,11 +430,6 @@ impl Proposer {
             Some(Phase::Check(_)) => {}
             Some(_) | None => self.end_term(cx.now.tick),
         }
-    }
-
-    /// How long a round may take.
-    fn round_trip(&self, cx: &Context<'_>) -> Duration {
-        cx.health.round_trip_of_most(&self.replicas)
     }
 
     fn term(&mut self) -> &mut Term {

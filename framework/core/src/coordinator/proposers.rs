@@ -8,6 +8,7 @@ use smallvec::SmallVec;
 
 use crate::actor::{Actor, Instant, Now, Outbox, earliest};
 use crate::change::{Batch, Command, Slot, Task, TaskResult, Ticket};
+use crate::coordinator::Direct;
 use crate::coordinator::latency::Patience;
 use crate::coordinator::proposer::{Context, LongReplies, Proposer, Term};
 use crate::entry::Entry;
@@ -48,6 +49,19 @@ pub(super) struct Waiting {
     pub change: Option<(Ticket, Command)>,
     /// Whether anybody gets its reply. A tick has no caller.
     pub has_caller: bool,
+    pub needs: Needs,
+}
+
+/// What a command is told when it is decided.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Needs {
+    /// All of [`Outcome::Decided`].
+    Outcome,
+    /// Only [`Out::Replied`], since a majority is enough for it.
+    Reply {
+        /// Whether its records are [read at the proposer](crate::app::App::HAS_QUERIES).
+        has_queries: bool,
+    },
 }
 
 #[derive(Debug)]
@@ -95,6 +109,8 @@ pub(super) enum Out {
     Sends { bytes: u64 },
     /// A command waits for a round that moves large records, which may take so long.
     HeldUp { id: RequestId, span: Duration },
+    /// A command that needs only its reply is decided.
+    Replied { id: RequestId, reply: bytes::Bytes },
     /// The proposer is done with a command.
     Ended { id: RequestId, outcome: Outcome, was_proposed: bool },
 }
@@ -149,6 +165,12 @@ impl Proposers {
         self.rounds.contains_key(&id)
     }
 
+    /// The register of the open round `id`.
+    #[inline]
+    pub fn register_of_round(&self, id: RequestId) -> Option<RegisterId> {
+        self.rounds.get(&id).copied()
+    }
+
     /// The commands that wait for the round `id`, or behind it.
     pub fn waiting_for(&self, id: RequestId) -> impl Iterator<Item = RequestId> {
         let proposer = self.rounds.get(&id).and_then(|register| self.proposers.get(register));
@@ -177,11 +199,54 @@ impl Proposers {
         self.proposers.get_mut(&register)?.idle_term()
     }
 
-    /// Lets the proposer of `register` act, and then go on as far as it can.
+    /// Gets a command decided. With `direct`, the proposer calls its shard where it can.
+    #[inline]
+    pub fn submit(
+        &mut self,
+        now: Now,
+        register: RegisterId,
+        waiting: Waiting,
+        direct: Option<&mut dyn Direct>,
+        out: &mut Outbox<Out>,
+    ) {
+        if !self.proposers.contains_key(&register) {
+            let long_replies = self.long_replies.remove(&register);
+            let proposer = Proposer::new(self.seat, register, &self.view, long_replies);
+            self.proposers.insert(register, proposer);
+        }
+        self.with_shard(now, register, direct, out, |proposer, cx| proposer.enqueue(waiting, cx));
+    }
+
+    /// Takes an acceptance in the open round of `register`.
+    #[inline]
+    pub fn accepted(
+        &mut self,
+        now: Now,
+        register: RegisterId,
+        from: Seat,
+        direct: &mut dyn Direct,
+        out: &mut Outbox<Out>,
+    ) {
+        self.with_shard(now, register, Some(direct), out, |it, cx| it.accepted(from, cx));
+    }
+
     fn with(
         &mut self,
         now: Now,
         register: RegisterId,
+        out: &mut Outbox<Out>,
+        act: impl FnOnce(&mut Proposer, &mut Context<'_>),
+    ) {
+        self.with_shard(now, register, None, out, act);
+    }
+
+    /// Lets the proposer of `register` act, and then go on as far as it can.
+    #[inline]
+    fn with_shard(
+        &mut self,
+        now: Now,
+        register: RegisterId,
+        direct: Option<&mut dyn Direct>,
         out: &mut Outbox<Out>,
         act: impl FnOnce(&mut Proposer, &mut Context<'_>),
     ) {
@@ -191,7 +256,9 @@ impl Proposers {
         let before = proposer.round().map(|(id, _)| id);
         let (node, health, patience) = (self.node, &*self.view.health, self.patience);
         let (ids, takes_short_cuts) = (&mut self.ids, self.takes_short_cuts);
-        let mut context = Context { now, node, health, patience, takes_short_cuts, ids, out };
+        let direct = direct.map(|it| it as &mut dyn Direct);
+        let mut context =
+            Context { now, node, health, patience, takes_short_cuts, ids, direct, out };
         act(proposer, &mut context);
         proposer.go_on(&mut context);
         let (after, due_at) = proposer.round().unzip();
@@ -227,6 +294,7 @@ impl Proposers {
         let Some(ring) = self.view.ring.clone() else {
             return;
         };
+        self.proposers.values_mut().for_each(|it| it.measure(&self.view.health));
         for register in self.busy() {
             self.with(now, register, out, |proposer, context| {
                 if !proposer.is_of(&ring) {
@@ -248,14 +316,7 @@ impl Actor for Proposers {
     fn handle(&mut self, now: Now, input: In, out: &mut Outbox<Out>) {
         match input {
             In::View(view) => self.see(now, view, out),
-            In::Submit(register, waiting) => {
-                let ring = self.view.ring.as_ref().expect("a command is routed under a ring");
-                let new = || {
-                    Proposer::new(self.seat, register, ring, self.long_replies.remove(&register))
-                };
-                self.proposers.entry(register).or_insert_with(new);
-                self.with(now, register, out, |proposer, cx| proposer.enqueue(waiting, cx));
-            }
+            In::Submit(register, waiting) => self.submit(now, register, waiting, None, out),
             In::Forget(register, id) => self.with(now, register, out, |it, _| it.forget(id)),
             In::Answer { from, id, response } => {
                 let register = match &response {

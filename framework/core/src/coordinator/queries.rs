@@ -10,11 +10,13 @@ use crate::actor::{Instant, earliest};
 use crate::change::{Query, QueryAnswer, QueryAnswers, QueryResult, Relayed};
 use crate::coordinator::proposers::RegisterId;
 use crate::coordinator::{Ask, Client};
-use crate::id::{Epoch, RequestId, Seat};
+use crate::id::{Epoch, PartitionId, RequestId, Seat};
 use crate::shard::shard_of;
 
 /// A list takes no more commands once they have so many bytes. A larger command is no query.
 pub(super) const COMMAND_BYTES_MAX: usize = 64 << 10;
+/// The most buffers of lists that are kept for later ones.
+const SPARE_MAX: usize = 4;
 /// The first and the longest time for which a register's reads are no queries, after one has failed.
 const REST_MIN: Duration = Duration::from_millis(10);
 const REST_MAX: Duration = Duration::from_secs(10);
@@ -67,6 +69,8 @@ pub(super) struct Queries {
     /// The lists of this turn.
     unsent: Vec<List>,
     sent: VecDeque<List>,
+    /// The emptied buffers of lists that have ended.
+    spare: Vec<Vec<Pending>>,
     count: usize,
     bytes: usize,
     /// No list is due before this.
@@ -78,7 +82,15 @@ pub(super) struct Queries {
 }
 
 impl Pending {
+    /// Moves it out, with this progress.
+    #[inline]
+    pub fn go_on(&mut self, progress: Progress) -> Self {
+        let ask = Ask { command: std::mem::take(&mut self.ask.command), ..self.ask };
+        Self { ask, relayed: self.relayed.take(), progress, ..*self }
+    }
+
     /// What its peers are asked.
+    #[inline]
     pub fn to_query(&self) -> Query {
         let ((partition, n), Ask { app, command, .. }) = (self.register, &self.ask);
         let command = matches!(self.progress, Progress::Asked).then(|| (*app, command.clone()));
@@ -111,6 +123,7 @@ impl Queries {
         Self {
             unsent: Vec::new(),
             sent: VecDeque::new(),
+            spare: Vec::new(),
             count: 0,
             bytes: 0,
             due_at: None,
@@ -131,31 +144,47 @@ impl Queries {
     }
 
     /// Adds a query to this turn's list for `seats`. This node has so many `shards`.
+    #[inline]
     pub fn add(&mut self, query: Pending, seats: &[Seat], shards: u8) {
-        let shard = |seat| shard_of(query.register.0, *self.shards.get(seat).unwrap_or(&shards));
-        let to: Addressees = seats.iter().map(|seat| (*seat, shard(seat))).collect();
-        let has_room = |list: &List| {
-            list.queries.len() < Query::LIST_MAX && list.command_bytes < COMMAND_BYTES_MAX
-        };
-        let at = self.unsent.iter().position(|list| list.to == to && has_room(list));
-        let at = at.unwrap_or_else(|| {
-            self.unsent.push(List {
-                id: RequestId(0),
-                to,
-                queries: Vec::new(),
-                sent_at: Instant::default(),
-                has_only_changes: true,
-                due_at: query.deadline,
-                command_bytes: 0,
-            });
-            self.unsent.len() - 1
-        });
+        let at = self.list_for(query.register.0, seats, shards);
         let (list, bytes) = (&mut self.unsent[at], query.ask.command.len());
         (self.count, self.bytes) = (self.count + 1, self.bytes + bytes);
         list.command_bytes += bytes;
         list.has_only_changes &= query.ask.plan.writes();
         list.due_at = list.due_at.min(query.deadline);
         list.queries.push(query);
+    }
+
+    /// The index of this turn's list that has room, and goes to the shards of `partition` at `seats`.
+    fn list_for(&mut self, partition: PartitionId, seats: &[Seat], shards: u8) -> usize {
+        let to =
+            |seat: &Seat| (*seat, shard_of(partition, *self.shards.get(seat).unwrap_or(&shards)));
+        let fits = |list: &List| {
+            list.to.len() == seats.len()
+                && list.to.iter().zip(seats).all(|(it, seat)| it.0 == *seat && *it == to(seat))
+                && list.queries.len() < Query::LIST_MAX
+                && list.command_bytes < COMMAND_BYTES_MAX
+        };
+        self.unsent.iter().position(fits).unwrap_or_else(|| {
+            self.unsent.push(List {
+                id: RequestId(0),
+                to: seats.iter().map(to).collect(),
+                queries: self.spare.pop().unwrap_or_default(),
+                sent_at: Instant::default(),
+                has_only_changes: true,
+                due_at: Instant(u64::MAX),
+                command_bytes: 0,
+            });
+            self.unsent.len() - 1
+        })
+    }
+
+    /// Keeps the buffer of a list that has ended.
+    pub fn recycle(&mut self, List { mut queries, .. }: List) {
+        if self.spare.len() < SPARE_MAX {
+            queries.clear();
+            self.spare.push(queries);
+        }
     }
 
     /// Takes a list of this turn, to be [noted as sent](Self::note_sent).

@@ -98,6 +98,12 @@ impl Contacts {
         }
     }
 
+    /// Whether `seat` is not avoided. Its answers are noted from now on.
+    #[inline]
+    pub fn will_ask(&mut self, now: Now, seat: Seat) -> bool {
+        self.of(seat).avoided_until <= now.tick
+    }
+
     /// Drops the contacts for which `is_peer` does not hold.
     pub fn retain(&mut self, is_peer: impl Fn(Seat) -> bool) {
         self.by_seat.retain(|seat, _| is_peer(*seat));
@@ -205,6 +211,13 @@ impl Coordinator {
             Some(Relayed { ticket: op.ticket(), detours }),
         );
         out.push(Out::Send { to: op.seat(to), id, request });
+        self.await_relay(now.tick, (to, detours), &mut op);
+        self.keep(id, op);
+    }
+
+    /// Has `op` wait for the owner that it was handed to at `sent_at`.
+    pub(super) fn await_relay(&self, sent_at: Instant, (to, detours): (u8, u8), op: &mut Op) {
+        let bytes = op.command.len() as u64;
         // The receiver of a detour may first wait for the primary itself. A witness need not be awaited
         // so long, since this node would be the next to propose anyway.
         let is_owner = op.owners().contains(&self.seat);
@@ -213,14 +226,13 @@ impl Coordinator {
         // The sender of a detour has already waited for the primary's disk.
         let for_disk =
             if op.is_relayed() { Duration::ZERO } else { self.proposers.patience.for_disk };
-        let patience = self.hedge_after_max(&op, 2 * TAKEOVER_ROUND_TRIPS) / 2 + for_disk;
+        let patience = self.hedge_after_max(op, 2 * TAKEOVER_ROUND_TRIPS) / 2 + for_disk;
         let patience = patience.max(PATIENCE_MIN);
-        let again = (bytes < BULKY_BYTES).then(|| (now.tick + patience * 2, detours));
+        let again = (bytes < BULKY_BYTES).then(|| (sent_at + patience * 2, detours));
         let patience = patience * waits + transfer_time(2 * bytes);
         op.enter(Stage::Relay(Relay { to, patience, again }));
         let silent = op.silent.take().filter(|(seat, _)| *seat == op.seat(to));
-        op.goes_on_at = Some(now.tick.max(silent.map_or(now.tick, |(_, since)| since) + patience));
-        self.keep(id, op);
+        op.goes_on_at = Some(sent_at.max(silent.map_or(sent_at, |(_, since)| since) + patience));
     }
 
     /// The id under which a command waits next.
@@ -327,12 +339,13 @@ impl Coordinator {
 
     /// Tells the peer that waits for the change `id`, if any, that large records hold it up for `span`.
     pub(super) fn say_held_up(
-        &self,
+        &mut self,
         now: Now,
         id: RequestId,
         span: Duration,
         out: &mut Outbox<Out>,
     ) {
+        self.build_op(id);
         if let Some(Client::Peer(to, id)) = self.ops.get(&id).map(|op| op.client) {
             out.push(Out::Respond { to, id, response: at_work(now, span) });
         }
@@ -361,7 +374,8 @@ impl Coordinator {
     }
 
     /// Tells the peers whose changes wait for the proposer's task `id` that it makes progress.
-    pub(super) fn task_goes_on(&self, now: Now, id: RequestId, out: &mut Outbox<Out>) {
+    pub(super) fn task_goes_on(&mut self, now: Now, id: RequestId, out: &mut Outbox<Out>) {
+        self.build_ops();
         let mut told = SmallVec::<[Seat; 8]>::new();
         for op in self.proposers.waiting_for(id).filter_map(|id| self.ops.get(&id)) {
             if let Client::Peer(to, id) = op.client

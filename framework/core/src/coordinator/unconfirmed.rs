@@ -6,6 +6,7 @@
 //! been compared.
 
 use std::collections::VecDeque;
+use std::collections::hash_map::Entry;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -195,6 +196,12 @@ impl Unconfirmed {
         }
     }
 
+    /// Takes the late acceptance of a change by `from`. Returns whether the request `id` waited for that.
+    #[inline]
+    pub fn confirm_change(&mut self, id: RequestId, from: Seat) -> bool {
+        self.take_if(id, from, |write| write.is_change).is_some()
+    }
+
     /// Records that `owner` will not respond.
     pub fn undelivered(&mut self, id: RequestId, owner: Seat, out: &mut Outbox<Out>) {
         if let Some(partition) = self.take(id, owner) {
@@ -214,12 +221,23 @@ impl Unconfirmed {
 
     /// Stops waiting for `seat`. Returns the write's partition if its confirmation was pending.
     fn take(&mut self, id: RequestId, seat: Seat) -> Option<PartitionId> {
-        let write = self.writes.get_mut(&id)?;
+        self.take_if(id, seat, |_| true)
+    }
+
+    #[inline]
+    fn take_if(
+        &mut self,
+        id: RequestId,
+        seat: Seat,
+        is_meant: impl FnOnce(&Unanswered) -> bool,
+    ) -> Option<PartitionId> {
+        let Entry::Occupied(mut entry) = self.writes.entry(id) else { return None };
+        let write = Some(entry.get_mut()).filter(|write| is_meant(write))?;
         let at = write.by.iter().position(|waiting| *waiting == seat)?;
         write.by.swap_remove(at);
         let partition = write.partition;
         if write.by.is_empty() {
-            self.writes.remove(&id);
+            entry.remove();
             self.tidy();
         }
         Some(partition)

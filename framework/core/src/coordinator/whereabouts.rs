@@ -20,6 +20,12 @@ impl Coordinator {
     /// Where the command of `client` is; `None` if it has ended.
     #[must_use]
     pub fn whereabouts(&self, client: Client) -> Option<Whereabouts> {
+        if let Some((id, brief)) = self.briefs.iter().find(|(_, it)| it.client == client) {
+            let ring = self.view.ring.as_ref()?;
+            let register = (ring.partition(brief.ask.key), ring.register(brief.ask.plan.n));
+            let round = self.proposers.round_of(register).filter(|_| brief.proposer == self.seat);
+            return Some(Whereabouts { detour: None, id, round });
+        }
         let Some(&id) = self.clients.get(&client) else {
             let id = self.queries.request_of(client)?;
             return Some(Whereabouts { detour: None, id, round: None });

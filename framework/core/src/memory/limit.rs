@@ -66,6 +66,7 @@ impl MemoryUse {
 
     /// Updates the use of one replica. Its values are left out if a cache bounds them. Returns whether the tombstones have
     /// just become [too many](Self::has_too_many_tombstones).
+    #[inline]
     pub fn count(&mut self, partition: PartitionId, store: &ReplicaStore, has_cache: bool) -> bool {
         let stats = store.stats();
         let bytes = stats.memory_bytes() - if has_cache { stats.cached_bytes } else { 0 };
@@ -101,6 +102,7 @@ impl MemoryUse {
     }
 
     /// What replicas may add, while the cache holds so many bytes.
+    #[inline]
     pub fn pressure(&self, cached_bytes: u64) -> Pressure {
         let are_hints_full = self.sum.hint_bytes >= self.hint_bytes_max;
         let many = (self.sum.bytes / 100 * TOMBSTONES_PERCENT_MANY).max(TOMBSTONE_BYTES_MANY_MIN);
@@ -127,7 +129,8 @@ impl MemoryUse {
         self.bytes_max / 100 * percent
     }
 
-    fn room(&self, cached_bytes: u64) -> Room {
+    #[inline]
+    pub fn room(&self, cached_bytes: u64) -> Room {
         // Tombstones go only when a replica has all copies, so they must not keep those out.
         let reserve = self.bytes_max / RESERVE_DIVISOR + self.sum.dead_bytes;
         match (self.sum.bytes + cached_bytes).checked_sub(self.bytes_max) {

@@ -254,6 +254,13 @@ impl Trust {
             self.verdict == Verdict::RolledBack || self.doubts.unheard.contains_key(&peer.0);
         crate::planted!("fork-is-copied", is_doubted, false)
     }
+
+    /// Whether the witnesses have spoken, and no peer is [excluded](Self::excludes).
+    #[inline]
+    pub(crate) fn is_whole(&self) -> bool {
+        !matches!(self.verdict, Verdict::Pending | Verdict::RolledBack)
+            && self.doubts.unheard.is_empty()
+    }
 }
 
 impl Witness {

@@ -166,20 +166,12 @@ impl ReplicaStore {
             },
             Step::Check(check) => Vote::Checked(self.check_reads(now, check)?),
             Step::Propose { slot, previous, batch } => {
-                // A batch that may be decided already must be finished, even if it is late or finds no room.
-                let may_refuse = from != Origin::Here && !slot.is_first();
                 match self.acceptor.registers.entry(n).judge(*slot, previous) {
-                    Accepting::New if may_refuse && self.is_late(batch) => {
-                        Vote::Outbid(slot.ballot)
-                    }
                     Accepting::New => {
-                        if may_refuse {
-                            self.check_room(&batch.writes, Room::Reserve)?;
+                        match self.take(now, (from, n), (*slot, batch), Some(previous), out)? {
+                            true => return Ok(Response::Applied),
+                            false => Vote::Outbid(slot.ballot),
                         }
-                        self.accept(now, n, (*slot, batch), previous, out)?;
-                        self.acceptor.note_step(now, n, from, slot.number);
-                        self.acceptor.allow_for(now, n, from, batch);
-                        return Ok(Response::Applied);
                     }
                     Accepting::Again => return Ok(Response::Applied),
                     Accepting::Late => return Err(Refusal::NotReady.into()),
@@ -213,8 +205,33 @@ impl ReplicaStore {
         Ok(Response::Voted(Voted { partition, n, vote }.into()))
     }
 
+    /// Accepts a new batch, unless it is late. `previous` is `None` if that is applied.
+    #[inline]
+    pub(super) fn take(
+        &mut self,
+        now: Now,
+        (from, n): (Origin, u8),
+        (slot, batch): (Slot, &Arc<Batch>),
+        previous: Option<&Previous>,
+        out: &mut Outbox<Out>,
+    ) -> Result<bool, Refusal> {
+        // A batch that may be decided already must be finished, even if it is late or finds no room.
+        if from != Origin::Here && !slot.is_first() {
+            if self.is_late(batch) {
+                return Ok(false);
+            }
+            self.check_room(&batch.writes, Room::Reserve)?;
+        }
+        changes::check_credible(&batch.writes)?;
+        previous.map_or(Ok(()), |previous| self.apply_previous(now, n, previous, out))?;
+        self.accept(now, n, (slot, batch), out)?;
+        self.acceptor.note_step(now, n, from, slot.number);
+        self.acceptor.allow_for(now, n, from, batch);
+        Ok(true)
+    }
+
     /// The whole of a batch, if the base of each splice is at hand. That may be in the batch before, which is not yet applied.
-    fn rebuild(&self, n: u8, batch: &Spliced) -> Option<Batch> {
+    pub(super) fn rebuild(&self, n: u8, batch: &Spliced) -> Option<Batch> {
         let before = self.acceptor.registers.get(n).and_then(|it| it.undecided.as_deref());
         let before = before.map_or(&[][..], |batch| &batch.writes);
         let value = |Entry { key, record }: &Entry| {
@@ -239,12 +256,7 @@ impl ReplicaStore {
         out: &mut Outbox<Out>,
     ) {
         if self.acceptor.registers.get(n).is_some_and(|register| register.slot == slot) {
-            let undecided = self.acceptor.registers.get(n).and_then(|it| it.undecided.as_ref());
-            if let Some(batch) = undecided.filter(|_| from == Origin::Here) {
-                self.announce(&batch.writes, out);
-            }
-            self.apply_undecided(now, n, out);
-            self.acceptor.note_step(now, n, from, slot.number);
+            self.apply_decided(now, from, (n, slot), out);
         } else if self.acceptor.registers.get(n).is_some_and(|it| it.slot.next() == slot) {
             self.acceptor.registers.entry(n).decided_early = slot;
         }
@@ -257,15 +269,31 @@ impl ReplicaStore {
         }
     }
 
-    fn accept(
+    /// Applies the accepted batch, which is in `slot`.
+    #[inline]
+    pub(super) fn apply_decided(
+        &mut self,
+        now: Now,
+        from: Origin,
+        (n, slot): (u8, Slot),
+        out: &mut Outbox<Out>,
+    ) {
+        if from == Origin::Here
+            && let Some(batch) = self.acceptor.registers.get(n).and_then(|it| it.undecided.as_ref())
+        {
+            self.announce(&batch.writes, out);
+        }
+        self.apply_undecided(now, n, out);
+        self.acceptor.note_step(now, n, from, slot.number);
+    }
+
+    fn apply_previous(
         &mut self,
         now: Now,
         n: u8,
-        (slot, batch): (Slot, &Arc<Batch>),
         previous: &Previous,
         out: &mut Outbox<Out>,
     ) -> Result<(), Refusal> {
-        changes::check_credible(&batch.writes)?;
         match previous {
             Previous::Slot(_) if crate::planted!("decided-dropped-by-next") => {
                 self.acceptor.change(n).undecided = None;
@@ -282,14 +310,27 @@ impl ReplicaStore {
                 self.apply(now, n, previous)?;
             }
         }
+        Ok(())
+    }
+
+    #[inline]
+    fn accept(
+        &mut self,
+        now: Now,
+        n: u8,
+        (slot, batch): (Slot, &Arc<Batch>),
+        out: &mut Outbox<Out>,
+    ) -> Result<(), Refusal> {
         self.note_acceptance(n);
-        if self.acceptor.change(n).accept(slot, Some(Arc::clone(batch))) {
+        let register = self.acceptor.change(n);
+        if register.accept(slot, Some(Arc::clone(batch))) {
             reached(Mark::UndecidedDropped);
         }
+        let is_decided = register.decided_early == slot;
         if crate::planted!("read-returns-accepted") {
             self.apply(now, n, batch)?;
         }
-        if self.acceptor.registers.entry(n).decided_early == slot {
+        if is_decided {
             self.apply_undecided(now, n, out);
         }
         Ok(())

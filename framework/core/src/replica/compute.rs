@@ -44,7 +44,7 @@ impl ReplicaStore {
         })
     }
 
-    fn compute(
+    pub(super) fn compute(
         &mut self,
         now: Now,
         n: u8,

@@ -2,14 +2,18 @@
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
+use std::time::Duration;
 
-use crate::actor::{Actor, Instant, Now, Outbox};
+use crate::actor::{Actor, Instant, Now, Outbox, earliest};
 use crate::app::Apps;
 use crate::id::{NodeId, PartitionId, Seat};
 use crate::key::Partitions;
 use crate::replica::{Out, ReplicaStore};
 use crate::shard::shard_of;
 use crate::table::{Table, TableStats};
+
+/// A batch on a short cut is usually decided long before this. Only one that is not needs a timer of its replica.
+const UNWATCHED_MAX: Duration = Duration::from_millis(100);
 
 /// The replica stores of every n-th partition.
 pub(crate) struct LocalReplicas {
@@ -23,15 +27,25 @@ pub(crate) struct LocalReplicas {
     /// The deadline for which a timer is set, by partition.
     armed: Vec<Option<Instant>>,
     timers: BinaryHeap<Reverse<(Instant, PartitionId)>>,
+    unwatched: Unwatched,
     /// The counts of the replicas that it had under other partitions.
     past: TableStats,
     checks_positions: bool,
 }
 
+/// The replicas that have got a batch on a short cut, and have not been looked at since.
+#[derive(Default)]
+struct Unwatched {
+    /// By partition.
+    is_listed: Vec<bool>,
+    list: Vec<PartitionId>,
+    due_at: Option<Instant>,
+}
+
 impl LocalReplicas {
     /// No replicas yet, for the shard `index` of so many `shards`.
     pub fn new(seat: Seat, node: NodeId, index: u8, shards: u8, partitions: Partitions) -> Self {
-        let (stores, armed, timers, past, checks_positions) = Default::default();
+        let (stores, armed, timers, unwatched, past, checks_positions) = Default::default();
         let mut replicas = Self {
             seat,
             node,
@@ -41,6 +55,7 @@ impl LocalReplicas {
             stores,
             armed,
             timers,
+            unwatched,
             past,
             checks_positions,
         };
@@ -54,6 +69,8 @@ impl LocalReplicas {
         self.stores = partitions.iter().map(|_| None).collect();
         self.armed = vec![None; self.stores.len()];
         self.timers.clear();
+        self.unwatched =
+            Unwatched { is_listed: vec![false; self.stores.len()], ..Unwatched::default() };
     }
 
     /// The node's seat.
@@ -160,9 +177,10 @@ impl LocalReplicas {
         }
     }
 
-    /// Replaces the timer of a replica.
+    /// Sets the timer of a replica to its deadline.
     #[inline]
-    pub fn set_timer(&mut self, partition: PartitionId, deadline: Option<Instant>) {
+    pub fn review_timer(&mut self, partition: PartitionId) {
+        let deadline = self.get(partition).and_then(ReplicaStore::deadline);
         let armed = &mut self.armed[usize::from(partition.0)];
         if deadline != *armed {
             *armed = deadline;
@@ -170,14 +188,34 @@ impl LocalReplicas {
         }
     }
 
+    /// Has a replica looked at soon, since it has computed or accepted a batch on a short cut.
+    #[inline]
+    pub fn watch_soon(&mut self, now: Now, partition: PartitionId) {
+        let Unwatched { is_listed, list, due_at } = &mut self.unwatched;
+        if !std::mem::replace(&mut is_listed[usize::from(partition.0)], true) {
+            list.push(partition);
+            due_at.get_or_insert_with(|| now.tick + UNWATCHED_MAX);
+        }
+    }
+
     /// When the first timer is due.
     #[inline]
     pub fn deadline(&self) -> Option<Instant> {
-        self.timers.peek().map(|Reverse((at, _))| *at)
+        earliest([self.timers.peek().map(|Reverse((at, _))| *at), self.unwatched.due_at])
     }
 
     /// Wakes the next replica whose timer is due, and returns its partition.
     pub fn wake_next(&mut self, now: Now, out: &mut Outbox<Out>) -> Option<PartitionId> {
+        while self.unwatched.due_at.is_some_and(|at| at <= now.tick) {
+            let Some(partition) = self.unwatched.list.pop() else {
+                self.unwatched.due_at = None;
+                break;
+            };
+            self.unwatched.is_listed[usize::from(partition.0)] = false;
+            if self.get_mut(partition).is_some_and(|store| store.review_unsettled(now, out)) {
+                return Some(partition);
+            }
+        }
         while let Some(&Reverse((at, partition))) = self.timers.peek()
             && at <= now.tick
         {

@@ -456,20 +456,22 @@ impl ReplicaPlace {
 
     /// Whether the replica still lacks data that this ring assigns to it.
     pub fn is_pending(&self) -> bool {
-        let Wants { recover, join, .. } = self.wants();
-        self.ring.is_none() || self.role == Role::Unnamed || recover || join
+        self.ring.is_none() || self.role == Role::Unnamed || self.recovers() || self.joins()
+    }
+
+    fn recovers(&self) -> bool {
+        matches!(self.role, Role::Owner { .. }) && !self.has_caught_up()
+    }
+
+    fn joins(&self) -> bool {
+        matches!(self.role, Role::Owner { is_target: true } | Role::Target) && self.joined.is_none()
     }
 
     /// The data that the replica must copy from other owners.
     pub fn wants(&self) -> Wants {
-        let (is_owner, is_target) = match self.role {
-            Role::Outsider | Role::Unnamed => (false, false),
-            Role::Owner { is_target } => (true, is_target),
-            Role::Target => (false, true),
-        };
         Wants {
-            recover: is_owner && !self.has_caught_up(),
-            join: is_target && self.joined.is_none(),
+            recover: self.recovers(),
+            join: self.joins(),
             count: self.to_count,
             lead: self.to_lead,
             has_caught_up: self.has_caught_up(),

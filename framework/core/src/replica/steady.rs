@@ -1,17 +1,22 @@
-//! The replica of a [steady](crate::change::Query) proposer: it answers queries, and decides alone if it is the only owner.
+//! A replica on the short cuts: it answers the queries of a [steady](crate::change::Query) proposer, takes the usual steps of
+//! a change without a message, and decides alone if it is the only owner.
+
+use std::sync::Arc;
 
 use bytes::Bytes;
 
 use crate::actor::{Now, Outbox};
 use crate::app::Grant;
-use crate::change::{Ballot, Batch, Query, QueryAnswer, QueryResult, Slot};
+use crate::change::{
+    Ballot, Batch, Computed, Job, Query, QueryAnswer, QueryResult, Register, Slot, Spliced,
+};
 use crate::hlc::Stamp;
-use crate::id::AppId;
+use crate::id::{AppId, Epoch};
 use crate::rare::{Mark, switched_on};
 use crate::record::Version;
 use crate::refusal::Refusal;
 use crate::replica::execute::Run;
-use crate::replica::{BUFFERED_RECORDS_MAX, NotDone, Out, ReplicaStore};
+use crate::replica::{BUFFERED_RECORDS_MAX, NotDone, Origin, Out, ReplicaStore};
 
 /// A change that a sole owner is to run and to decide.
 pub(crate) struct SoleChange<'a> {
@@ -95,6 +100,82 @@ impl ReplicaStore {
                 && register.slot.number > 1
         });
         follows && self.place.leads(n)
+    }
+
+    /// Runs a proposer's job; `None` if that must be tried as a task.
+    #[inline]
+    pub(crate) fn compute_next(
+        &mut self,
+        now: Now,
+        n: u8,
+        job: &Job,
+        out: &mut Outbox<Out>,
+    ) -> Option<Computed> {
+        self.check_vote(job.version.epoch, n, out).ok().filter(|()| job.newer.is_empty())?;
+        self.compute(now, n, job, out).ok()
+    }
+
+    /// Accepts a batch in the slot after `previous`, if that is applied and its ballot holds. Returns whether it did.
+    ///
+    /// An acceptor in that state would [judge](crate::change::Register::judge) the proposal new, and has had every earlier
+    /// message about the register. The table stays as it is.
+    #[inline]
+    pub(crate) fn accept_next(
+        &mut self,
+        now: Now,
+        (from, epoch): (Origin, Epoch),
+        (n, previous): (u8, Slot),
+        batch: &Arc<Batch>,
+        out: &mut Outbox<Out>,
+    ) -> bool {
+        let slot = previous.next();
+        let follows = |it: &Register| {
+            crate::planted!(
+                "outbid-acceptor-goes-on",
+                it.rests_at(previous),
+                it.slot == previous && it.undecided.is_none()
+            ) && it.decided_early != slot
+        };
+        self.acceptor.registers.get(n).is_some_and(follows)
+            && self.checkpointer.is_whole()
+            && !self.is_ahead_of(n)
+            && self.check_vote(epoch, n, out).is_ok()
+            && self.take(now, (from, n), (slot, batch), None, out) == Ok(true)
+    }
+
+    /// The whole of a batch for [`Self::accept_next`], if the base of each splice is at hand.
+    pub(crate) fn unsplice(&self, n: u8, batch: &Spliced) -> Option<Arc<Batch>> {
+        self.rebuild(n, batch).map(Arc::new)
+    }
+
+    /// Applies the batch in `slot`, if that is the accepted one and not the first of its ballot. Returns whether it did.
+    #[inline]
+    pub(crate) fn decide_next(
+        &mut self,
+        now: Now,
+        (from, epoch): (Origin, Epoch),
+        (n, slot): (u8, Slot),
+        out: &mut Outbox<Out>,
+    ) -> bool {
+        let is_usual = !slot.is_first()
+            && self.acceptor.registers.get(n).is_some_and(|it| it.slot == slot)
+            && self.place.check(epoch).is_ok();
+        if is_usual {
+            self.apply_decided(now, from, (n, slot), out);
+            self.review(now, out);
+        }
+        is_usual
+    }
+
+    /// Plans what [`Self::compute_next`] and [`Self::accept_next`] have left, if no decision has come since. Returns whether
+    /// that is so.
+    #[inline]
+    pub(super) fn review_unsettled(&mut self, now: Now, out: &mut Outbox<Out>) -> bool {
+        let is_unsettled = self.acceptor.registers.0.iter().any(Register::is_unsettled);
+        if is_unsettled {
+            self.review(now, out);
+        }
+        is_unsettled
     }
 
     /// Runs a change, and accepts and applies its writes in the next slot. Returns `None` if the replica is not steady.

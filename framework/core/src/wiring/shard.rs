@@ -70,10 +70,12 @@ pub struct Shard {
     repartitioning: Repartitioning,
 
     steps: VecDeque<Step>,
-    /// Present while `steps` holds inputs that were put off.
+    /// Present while the steps of some inputs, or the end of their turn, are put off.
     gathered: Option<Gathered>,
     from_coordinator: Outbox<coordinator::Out>,
     from_replica: Outbox<replica::Out>,
+    /// The same of replicas that were called on a short cut.
+    said: Vec<(PartitionId, replica::Out)>,
     from_incoming: Outbox<incoming::Out>,
     from_outgoing: Outbox<outgoing::Out>,
     from_exchange: Outbox<exchange::Out>,
@@ -144,6 +146,7 @@ impl Shard {
             gathered: None,
             from_coordinator: Outbox::new(),
             from_replica: Outbox::new(),
+            said: Vec::new(),
             from_incoming: Outbox::new(),
             from_outgoing: Outbox::new(),
             from_exchange: Outbox::new(),

@@ -61,6 +61,13 @@ pub enum NodeEvent {
         /// Which shard.
         index: u8,
     },
+    /// The messages that may wait have waited long enough.
+    Flush {
+        /// The node's start number.
+        start: u32,
+        /// Which shard.
+        index: u8,
+    },
     /// A deadline of the node's service may have come.
     WakeService,
     /// A caller submits a request.

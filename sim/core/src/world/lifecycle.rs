@@ -66,6 +66,9 @@ impl World {
 
     /// Takes a node down, for any reason.
     pub(super) fn go_down(&mut self, node: NodeIndex, said_goodbye: bool) {
+        if said_goodbye {
+            self.flush_at_stop(node);
+        }
         self.note_collected(node);
         self.hang_up(node);
         let now = self.now;

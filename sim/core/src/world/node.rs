@@ -23,6 +23,7 @@ use crate::world::clock::Clock;
 use crate::world::cluster::Cluster;
 use crate::world::disk::{Disk, DiskContents};
 use crate::world::event::NodeEvent;
+use crate::world::linger::Lingering;
 use crate::world::random::Stream;
 use crate::world::source::Source;
 use crate::world::time::{Moment, Time};
@@ -122,6 +123,8 @@ pub struct Life {
     pub proposed: Option<Arc<Ring>>,
     /// The checks of changes that it has answered.
     pub(super) fences: Fences,
+    /// The messages that wait for another to their peer.
+    pub(super) lingering: Vec<Lingering>,
     /// The ring that each shard knows.
     pub rings: Vec<Option<Arc<Ring>>>,
     /// When each shard will have received all that the control actor has sent so far.
@@ -265,6 +268,7 @@ impl Node {
             control = control.keeping_records();
         }
         self.life = Some(Life {
+            lingering: Vec::new(),
             start: self.starts,
             id,
             is_leaving: false,

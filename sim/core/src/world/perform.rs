@@ -6,7 +6,7 @@ use std::sync::Arc;
 use peer_ring_core::actor::Actor;
 use peer_ring_core::app::AppPanic;
 use peer_ring_core::id::{ActorId, RequestId, Seat};
-use peer_ring_core::peer::{Body, Message, Request, Response};
+use peer_ring_core::peer::{Body, Lane, Message, Request, Response};
 use peer_ring_core::replica::Loss;
 use peer_ring_core::ring::FEATURE_LEVEL;
 use peer_ring_core::ring::Ring;
@@ -75,6 +75,19 @@ impl World {
         }
     }
 
+    /// Sends a message of the shard `index`, which gets a request back if that cannot leave.
+    pub(super) fn send_for_shard(
+        &mut self,
+        node: NodeIndex,
+        index: u8,
+        to: Seat,
+        message: &Message,
+    ) {
+        if let Err(Unsent { request: Some(id) }) = self.send(node, to, message) {
+            self.bounce(node, index, ShardIn::Undelivered { to, id, may_have_arrived: false });
+        }
+    }
+
     pub(super) fn perform_shard(&mut self, node: NodeIndex, index: u8) {
         while let Some(order) = self.from_shard.pop() {
             match order {
@@ -90,13 +103,17 @@ impl World {
                 ShardOut::Parcel { to, parcel } => {
                     self.local.push_back((to, ShardIn::Parcel(parcel)))
                 }
-                ShardOut::Send { to, message } | ShardOut::SendSoon { to, message } => {
+                ShardOut::Send { to, message } => {
+                    if message.lane() == Lane::Foreground {
+                        self.flush(node, index, Some(to));
+                    }
                     self.look_at_write(node, index, &message);
                     self.look_at_page(node, to, &message);
-                    if let Err(Unsent { request: Some(id) }) = self.send(node, to, &message) {
-                        let bounced = ShardIn::Undelivered { to, id, may_have_arrived: false };
-                        self.bounce(node, index, bounced);
-                    }
+                    self.send_for_shard(node, index, to, &message);
+                }
+                ShardOut::SendSoon { to, message } => {
+                    self.look_at_write(node, index, &message);
+                    self.linger(node, index, to, message);
                 }
                 ShardOut::Announce { records, .. } => {
                     self.tell_service(node, ServiceEvent::Announced(records));
@@ -360,6 +377,7 @@ impl World {
             NodeEvent::Deliver { from, frame, .. } => (16, from.0.into(), &frame.bytes),
             NodeEvent::Wake { start, .. } => (17, (*start).into(), &[]),
             NodeEvent::Release { index, .. } => (60, (*index).into(), &[]),
+            NodeEvent::Flush { index, .. } => (160, (*index).into(), &[]),
             NodeEvent::WakeService => (44, 0, &[]),
             NodeEvent::Ask { caller, ask } => (18, caller.0, &ask.command),
             NodeEvent::Abandon(caller) => (19, caller.0, &[]),

@@ -60,6 +60,7 @@ impl World {
             NodeEvent::Ask { caller, ask } => recorder.handle_ask(node, *caller, ask),
             NodeEvent::Wake { .. }
             | NodeEvent::Release { .. }
+            | NodeEvent::Flush { .. }
             | NodeEvent::WakeService
             | NodeEvent::Kept { .. }
             | NodeEvent::RecordsPersisted { .. }

@@ -96,6 +96,12 @@ macro_rules! with_planted_bugs {
                 "a proposer answers a query without the promises of a majority";
             sole_change_skips_the_disk: "sole-change-skips-the-disk", CHANGE,
                 "a sole owner answers a change before it is persisted";
+            outbid_acceptor_goes_on: "outbid-acceptor-goes-on", CHANGE,
+                "an acceptor takes the next slot of a ballot that it has seen outbid";
+            direct_acceptance_skips_the_disk: "direct-acceptance-skips-the-disk", CHANGE,
+                "an acceptor answers the next proposal before it is persisted";
+            brief_is_never_due: "brief-is-never-due", &["liveness", "prompt"],
+                "a change without an operation has no timer";
             splice_fits_any_base: "splice-fits-any-base", CHANGE,
                 "an acceptor applies a splice to whatever version it has";
             ended_change_runs: "ended-change-runs", CHANGE,

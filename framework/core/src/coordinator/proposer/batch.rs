@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use smallvec::SmallVec;
 
 use crate::actor::{Instant, Wall, pop_and_rewind};
 use crate::change::{
@@ -128,7 +129,9 @@ impl Proposer {
             reached(Mark::ChangeRanBefore);
             cx.out.push(Out::Ended { id: taken.waiting.id, outcome, was_proposed: true });
         }
-        self.checked.clear();
+        if !self.checked.is_empty() {
+            self.checked.clear();
+        }
         self.compute(Vec::new(), cx);
     }
 
@@ -138,8 +141,8 @@ impl Proposer {
 
     fn compute(&mut self, newer: Vec<Entry>, cx: &mut Context<'_>) {
         let changes = self.taken.iter().filter_map(|taken| taken.waiting.change.as_ref());
-        let mut commands = Vec::with_capacity(self.taken.len());
-        commands.extend(changes.map(|(_, command)| command.clone()));
+        let mut commands = SmallVec::with_capacity(self.taken.len());
+        changes.for_each(|(_, command)| commands.push(command.clone()));
         if commands.is_empty() {
             return self.propose_unless_empty(cx);
         }
@@ -152,7 +155,10 @@ impl Proposer {
             false => Splicing::Never,
         };
         let job = Job { previous, version, commands, newer, is_after_failure, splicing };
-        self.begin_task(Phase::Compute, Task::Compute(job), cx);
+        match cx.direct.as_mut().and_then(|it| it.compute(cx.now, self.register, &job)) {
+            Some(computed) => self.computed(computed, cx),
+            None => self.begin_task(Phase::Compute, Task::Compute(job), cx),
+        }
     }
 
     /// Proposes an empty batch, if any reader waits for one.
@@ -163,35 +169,19 @@ impl Proposer {
     }
 
     pub(super) fn computed(&mut self, computed: Computed, cx: &mut Context<'_>) {
-        let Computed { results, writes, splices, latest, mut check, is_ahead } = computed;
+        let Computed { mut results, writes, splices, latest, mut check, is_ahead } = computed;
         self.term().is_in_doubt = is_ahead;
-        let (mut results, mut left_over) = (results.into_iter(), Vec::new());
-        let is_over = |taken: &mut Taken| {
-            let outcome = match taken.ticket().map(|_| results.next()) {
-                None => return false,
-                Some(None) => return true,
-                Some(Some(Ran::Done { reply, expired })) => {
-                    (taken.reply, taken.expired) = (reply, expired);
-                    return false;
-                }
-                Some(Some(Ran::Early)) => Outcome::Early,
-                Some(Some(Ran::Refused(refusal))) => Outcome::Refused(refusal),
-            };
-            cx.out.push(Out::Ended { id: taken.waiting.id, outcome, was_proposed: false });
-            taken.waiting.change = None;
-            true
-        };
-        left_over.extend(self.taken.extract_if(.., is_over).map(|taken| taken.waiting));
-        left_over.retain(|waiting| waiting.change.is_some());
-        left_over.into_iter().rev().for_each(|waiting| self.queue.push_front(waiting));
-        let is_unwritten = |it: &&Entry| writes.binary_search_by(|w| w.key.cmp(&it.key)).is_err();
-        self.bases = check.bases.iter().filter(is_unwritten).cloned().collect();
+        let expired = self.take_results(&mut results, cx);
+        if !(check.bases.is_empty() && self.bases.is_empty()) {
+            let is_unwritten =
+                |it: &&Entry| writes.binary_search_by(|w| w.key.cmp(&it.key)).is_err();
+            self.bases = check.bases.iter().filter(is_unwritten).cloned().collect();
+        }
         // An earlier check has not shut out the plain writes below a higher fence.
         if std::mem::replace(&mut self.checked_fence, check.fence) < check.fence {
             self.checked.clear();
         }
         check.reads.retain(|(key, _)| !self.checked.contains(key));
-        let expired = self.taken.iter().map(|taken| taken.expired).max().unwrap_or(Wall(0));
         let relies_on_clock =
             crate::planted!("lock-expires-by-a-fast-clock", expired != Wall(0), false);
         if check.reads.is_empty() && check.bases.is_empty() && !relies_on_clock {
@@ -201,6 +191,34 @@ impl Proposer {
         let (check, slow) = (Arc::new(check), Replicas::default());
         let checking = Checking { check, writes, latest, found, expired, slow };
         self.begin_round(Phase::Check(checking.into()), cx);
+    }
+
+    /// Gives the commands their replies, and takes those out of the batch that have not run. Returns the latest expiry that
+    /// the others rely on.
+    #[inline]
+    fn take_results(&mut self, results: &mut [Ran], cx: &mut Context<'_>) -> Wall {
+        let (mut results, mut left_over, mut latest) = (results.iter_mut(), 0, Wall(0));
+        self.taken.retain_mut(|taken| {
+            let outcome = match taken.ticket().map(|_| results.next()) {
+                None => return true,
+                Some(Some(Ran::Done { reply, expired })) => {
+                    (taken.reply, taken.expired) = (std::mem::take(reply), *expired);
+                    latest = latest.max(*expired);
+                    return true;
+                }
+                Some(None) => {
+                    let change = taken.waiting.change.take();
+                    self.queue.insert(left_over, Waiting { change, ..taken.waiting });
+                    left_over += 1;
+                    return false;
+                }
+                Some(Some(Ran::Early)) => Outcome::Early,
+                Some(Some(Ran::Refused(refusal))) => Outcome::Refused(*refusal),
+            };
+            cx.out.push(Out::Ended { id: taken.waiting.id, outcome, was_proposed: false });
+            false
+        });
+        latest
     }
 
     /// Proposes a batch that a majority has checked, or runs its commands again.

@@ -91,6 +91,8 @@ impl Proposer {
         if round.bytes < HOLDS_UP_FROM_BYTES {
             return;
         }
+        // The notices must be ahead of the records.
+        cx.direct = None;
         let others = self.replicas.len() as u64 - 1;
         round.holds_up_until = Some(cx.now.tick + transfer_time(others * round.bytes));
         for command in self.commands() {
@@ -138,7 +140,7 @@ impl Proposer {
     }
 
     pub(super) fn wait_longer(&mut self, cx: &Context<'_>) {
-        let late_at = cx.now.tick + ASK_AGAIN_AFTER + self.round_trip(cx);
+        let late_at = cx.now.tick + ASK_AGAIN_AFTER + self.round_trip;
         if let Some(round) = &mut self.round {
             round.again_at = late_at + transfer_time(round.bytes);
             if round.not_ready == Replicas::default() {
@@ -174,10 +176,11 @@ impl Proposer {
     }
 
     pub(super) fn agree(&mut self, index: u8, cx: &mut Context<'_>) {
-        if let Some(round) = &mut self.round {
+        let is_met = |round: &mut Round| {
             round.tally.agree(index);
-        }
-        if let Some(round) = self.round.take_if(|round| round.tally.is_met()) {
+            round.tally.is_met()
+        };
+        if let Some(round) = self.round.take_if(is_met) {
             self.conclude(round, cx);
         }
     }

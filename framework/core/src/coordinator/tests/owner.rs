@@ -277,7 +277,7 @@ fn request_after_decision(world: &mut World, ask: Ask) -> Request {
 }
 
 fn done(task: &Task) -> TaskResult {
-    let results = vec![Ran::Done { reply: Bytes::new(), expired: Wall(0) }];
+    let results = [Ran::Done { reply: Bytes::new(), expired: Wall(0) }].into();
     let computed = Computed { results, writes: vec![entry("k", 1, 10)], ..Computed::default() };
     match task {
         Task::Volunteer { .. } => TaskResult::Fit(Ballot::default()),

@@ -8,7 +8,7 @@ use crate::change::{
     Ballot, Batch, Check, Checked, Command, Computed, Ran, Receipt, Slot, Snapshot, Step, Task,
     TaskResult, Ticket, Vote, Voted,
 };
-use crate::coordinator::proposers::{In, Out, Outcome, Waiting};
+use crate::coordinator::proposers::{In, Needs, Out, Outcome, Waiting};
 use crate::replica::Watermark;
 
 #[test]
@@ -21,6 +21,7 @@ fn a_proposer_wakes_by_itself_to_ask_silent_acceptors_again() {
         deadline: now.tick + millis(5_000),
         change: None,
         has_caller: true,
+        needs: Needs::Outcome,
     };
     proposers.handle(now, In::View(world.coordinator.view.clone()), out);
     proposers.handle(now, In::Submit(register, waiting), out);
@@ -65,7 +66,9 @@ impl Asked<'_> {
     fn granted(&self) -> Given {
         match self {
             Self::Volunteer => Given::Task(Ok(TaskResult::Fit(Ballot::default()))),
-            Self::Compute => computed(Computed { results: vec![ran(0, 0)], ..Computed::default() }),
+            Self::Compute => {
+                computed(Computed { results: [ran(0, 0)].into(), ..Computed::default() })
+            }
             Self::Prepare => Given::Vote(Vote::Promise(Snapshot::default())),
             Self::Propose(..) => Given::Applied,
             Self::Check(..) | Self::Ended(..) => Given::Nothing,
@@ -107,7 +110,16 @@ fn drive_in(
             Some((ticket(number), command.clone())),
             world.now.tick + millis(4_000 + 1_000 * number),
         );
-        In::Submit(register, Waiting { id: RequestId(number), deadline, change, has_caller: true })
+        In::Submit(
+            register,
+            Waiting {
+                id: RequestId(number),
+                deadline,
+                change,
+                has_caller: true,
+                needs: Needs::Outcome,
+            },
+        )
     };
     let mut inputs = VecDeque::from([In::View(world.coordinator.view.clone())]);
     inputs.extend(commands.iter().copied().map(submit));
@@ -177,7 +189,7 @@ fn proposals_of(commands: &[(bool, usize)], granted: usize) -> Vec<Option<usize>
     drive(&[1], |asked| match asked {
         Asked::Compute => {
             let (is_ahead, count) = commands[ended];
-            let (results, writes) = (vec![ran(0, 0)], vec![entry("a", 1, 10); count]);
+            let (results, writes) = ([ran(0, 0)].into(), vec![entry("a", 1, 10); count]);
             computed(Computed { results, writes, is_ahead, ..Computed::default() })
         }
         Asked::Propose(_, batch, is_own) => {
@@ -224,7 +236,7 @@ fn long_replies(are_own: &[bool], next: Option<&View>) -> Vec<Option<u8>> {
     drive(&[1, 2], |asked| match asked {
         Asked::Volunteer => Given::Task(Ok(TaskResult::Fit(held.slot.ballot))),
         Asked::Compute => computed(Computed {
-            results: vec![ran(1, 10_000), ran(2, 10_000)],
+            results: vec![ran(1, 10_000), ran(2, 10_000)].into(),
             ..Computed::default()
         }),
         Asked::Prepare => Given::Vote(Vote::Promise(held.clone())),
@@ -283,7 +295,7 @@ fn second_long_reply(mut others: impl FnMut(&Asked<'_>) -> Option<Given>) -> Opt
         Asked::Volunteer => Given::Task(Ok(TaskResult::Fit(held.slot.ballot))),
         Asked::Prepare => Given::Vote(Vote::Promise(held.clone())),
         Asked::Compute => computed(Computed {
-            results: vec![ran(1, 10_000), ran(2, 10_000)],
+            results: vec![ran(1, 10_000), ran(2, 10_000)].into(),
             ..Computed::default()
         }),
         Asked::Propose(slot, batch, _) => {
@@ -352,7 +364,7 @@ fn answering_run(first: Computed) -> Option<u8> {
         Asked::Compute => {
             runs += 1;
             computed(Computed {
-                results: vec![ran(runs, 10_000)],
+                results: [ran(runs, 10_000)].into(),
                 ..first.take().unwrap_or_default()
             })
         }
@@ -504,7 +516,7 @@ fn checks(fences: [u64; 2]) -> Vec<u64> {
             let fence = Watermark { stamp: Stamp(fences.next().unwrap()), ..Watermark::NONE };
             let reads = vec![(found.key.clone(), found.record.freshness)];
             let check = Check { reads, fence, ..Check::default() };
-            computed(Computed { results: vec![ran(0, 0)], check, ..Computed::default() })
+            computed(Computed { results: [ran(0, 0)].into(), check, ..Computed::default() })
         }
         Asked::Check(check, is_own) => {
             checked.extend(is_own.then_some(check.fence.stamp.0));

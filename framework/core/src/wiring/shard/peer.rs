@@ -21,6 +21,7 @@ use crate::wiring::shard::{Shard, Step};
 const FORWARD_TIMEOUT_MAX: Duration = Duration::from_secs(60);
 
 impl Shard {
+    #[inline]
     pub(super) fn peer(
         &mut self,
         now: Now,
@@ -29,6 +30,9 @@ impl Shard {
         out: &mut Outbox<ShardOut>,
     ) {
         match message.body {
+            Body::Request { id, request: Request::Change(ref request) }
+                if self.steps_at_once()
+                    && self.vote_directly(now, (from, id, message.epoch), request, out) => {}
             Body::Request { id, request } => {
                 self.request(now, from, id, message.epoch, request, out);
             }
@@ -38,7 +42,14 @@ impl Shard {
                 if let Response::Refused(Refusal::WrongEpoch | Refusal::Behind) = response {
                     out.push(ShardOut::Report(Report::OtherRing(from)));
                 }
-                self.take_response(from, id, response);
+                match id.is_background() {
+                    true => self.take_response(from, id, response),
+                    false => self.for_coordinator(
+                        now,
+                        coordinator::In::Answer { from, id, response },
+                        out,
+                    ),
+                }
             }
             Body::Leaving
             | Body::Testimony(_)
@@ -130,7 +141,10 @@ impl Shard {
                 let defined_at = self.defined_at;
                 let ask = Ask { app, key, plan, namespace, defined_at, command, timeout };
                 let input = coordinator::In::Forwarded { from, id, ask, stamp, change };
-                self.steps.push_back(Step::Coordinator(input));
+                self.for_coordinator(now, input, out);
+            }
+            Request::Query(queries) if self.steps_at_once() => {
+                self.answer_queries(now, (from, id), &queries, out);
             }
             Request::Query(queries) => self.steps.push_back(Step::Queries((from, id), queries)),
             Request::Cancel { .. } => {

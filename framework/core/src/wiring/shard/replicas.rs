@@ -1,9 +1,11 @@
 //! Connects the replicas to their timers, to the account of memory, and to persistence.
 
-use crate::actor::{Actor, Now, Outbox};
+use crate::actor::{Now, Outbox};
 use crate::coordinator;
 use crate::id::PartitionId;
-use crate::replica::{self, ReplicaStore};
+use crate::memory::Memory;
+use crate::persistence::Persistence;
+use crate::replica::{self, LocalReplicas, ReplicaStore};
 use crate::shard::message::ShardOut;
 use crate::table::Table;
 use crate::wiring::shard::{Shard, Step};
@@ -25,11 +27,8 @@ impl Shard {
 
     /// Takes account of a replica that may have changed: its memory, its changes, its first expiry and its timer.
     pub(super) fn note_replica(&mut self, now: Now, partition: PartitionId) {
-        let Some(store) = self.replicas.get_mut(partition) else { return };
-        self.has_moved |= self.memory.count(now, partition, store, self.persistence.has_cache());
-        let deadline = store.deadline();
-        self.persistence.touch(partition);
-        self.replicas.set_timer(partition, deadline);
+        let Self { replicas, memory, persistence, .. } = self;
+        self.has_moved |= note_replica(now, partition, replicas, memory, persistence);
     }
 
     pub(super) fn wake_replicas(&mut self, now: Now, out: &mut Outbox<ShardOut>) {
@@ -69,4 +68,20 @@ impl Shard {
             self.note_replica(now, partition);
         }
     }
+}
+
+/// See [`Shard::note_replica`]. Returns whether the shard's progress has changed.
+#[inline]
+pub(super) fn note_replica(
+    now: Now,
+    partition: PartitionId,
+    replicas: &mut LocalReplicas,
+    memory: &mut Memory,
+    persistence: &mut Persistence,
+) -> bool {
+    let Some(store) = replicas.get_mut(partition) else { return false };
+    let has_moved = memory.count(now, partition, store, persistence.has_cache());
+    persistence.touch(partition);
+    replicas.review_timer(partition);
+    has_moved
 }

@@ -39,13 +39,17 @@ impl Shard {
 
     fn step(&mut self, now: Now, step: Step, out: &mut Outbox<ShardOut>) {
         match step {
-            Step::Coordinator(mut input) => {
-                if !self.short_cut(now, &mut input, out) {
-                    self.coordinator.handle(now, input, &mut self.from_coordinator);
-                }
-                self.route_coordinator(out);
-            }
+            Step::Coordinator(input) => self.tell_coordinator(now, input, out),
             Step::Queries(from, queries) => self.answer_queries(now, from, &queries, out),
+            Step::Replica(
+                _,
+                replica::In::Request {
+                    from: Origin::Peer(from),
+                    id,
+                    epoch,
+                    request: Request::Change(ref request),
+                },
+            ) if self.vote_directly(now, (from, id, epoch), request, out) => {}
             Step::Replica(partition, input) => self.tell_replica(now, partition, input, out),
             Step::IncomingHandoff(input) => {
                 self.incoming.handle(now, input, &mut self.from_incoming);
@@ -63,6 +67,21 @@ impl Shard {
                 self.outgoing.handle(now, input, &mut self.from_outgoing);
                 self.route_outgoing();
             }
+        }
+    }
+
+    #[inline(always)]
+    pub(super) fn tell_coordinator(
+        &mut self,
+        now: Now,
+        mut input: coordinator::In,
+        out: &mut Outbox<ShardOut>,
+    ) {
+        if !self.short_cut(now, &mut input, out) {
+            self.coordinator.handle(now, input, &mut self.from_coordinator);
+        }
+        if !self.from_coordinator.is_empty() {
+            self.route_coordinator(out);
         }
     }
 

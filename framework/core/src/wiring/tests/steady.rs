@@ -1,5 +1,7 @@
 //! The short cuts of a settled ring: queries, and the changes of a sole owner.
 
+mod briefs;
+
 use super::*;
 use crate::actor::{Actor, Wall};
 use crate::change::Step;

@@ -260,7 +260,7 @@ fn a_proposer_is_told_that_its_records_are_ahead_until_a_later_batch_is_decided(
         let job = Job {
             previous: slot(number),
             version,
-            commands: Vec::new(),
+            commands: Vec::new().into(),
             newer,
             is_after_failure: false,
             splicing: crate::change::Splicing::Never,

@@ -22,7 +22,7 @@ impl World {
         let job = Job {
             previous: slot(1),
             version: Version { epoch: self.since(), ..version(60) },
-            commands,
+            commands: commands.into(),
             newer: Vec::new(),
             is_after_failure: false,
             splicing: crate::change::Splicing::Never,
