@@ -6,6 +6,8 @@
 //! A splice is a digest of its base's freshness (8 bytes), and then pieces. A piece is three numbers (LEB128) and some bytes:
 //! where a range of the base begins, its length, and the number of new bytes that follow the range.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -17,8 +19,14 @@ use crate::record::{Freshness, Record};
 const SAVED_BYTES_MIN: usize = 128;
 /// Values are compared in words of this size.
 const WORD: usize = 16;
+/// The search for a common range tries a word every so many bytes.
+const STRIDE: usize = WORD / 4;
+/// Long common ranges are compared in blocks of this size, for which `memcmp` is worth its call.
+const BLOCK: usize = 256;
 /// The search for common ranges ends after so many different bytes, so a wholly new value costs little.
 const SEARCHED_BYTES_MAX: usize = 512;
+/// New bytes often resemble their neighbours, so a splice copies a few of the base twice. A rebuilt value has room for them.
+const REPEATED_BYTES: usize = 64;
 
 /// A batch as it travels.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,30 +69,22 @@ impl Splicing {
         };
         let mut splice = Vec::with_capacity(96);
         splice.extend(digest(freshness));
-        // A range of the base is looked for at the same distance from the start, or from the end.
-        let from_end = |at: usize| (at + base.len()).checked_sub(value.len());
         let (mut at, mut start, mut searched) = (0, 0, 0);
         while at < value.len() {
             let copied = common(&base[start..], &value[at..]);
-            let (new, mut next) = (at + copied, None);
-            at = new;
-            while next.is_none() && at < value.len() {
-                let word = value.get(at..at + WORD).filter(|_| searched < SEARCHED_BYTES_MAX);
-                let is_there =
-                    |start: &usize| word.is_some() && base.get(*start..start + WORD) == word;
-                next = [Some(at), from_end(at)].into_iter().flatten().find(is_there);
-                let step = if word.is_some() { WORD / 4 } else { value.len() - at };
-                (at, searched) =
-                    if next.is_some() { (at, searched) } else { (at + step, searched + step) };
-            }
-            if splice.len() + (at - new) > bytes_max {
+            let from = at + copied;
+            let places = from..from + SEARCHED_BYTES_MAX.saturating_sub(searched);
+            let (next_at, next_start) =
+                next_common(base, value, places).unwrap_or((value.len(), 0));
+            let new = &value[from..next_at];
+            if splice.len() + new.len() > bytes_max {
                 return None;
             }
-            [start, copied, at - new]
-                .into_iter()
-                .for_each(|number| put_number(&mut splice, number));
-            splice.extend_from_slice(&value[new..at]);
-            start = next.unwrap_or_default();
+            put_number(&mut splice, start);
+            put_number(&mut splice, copied);
+            put_number(&mut splice, new.len());
+            splice.extend_from_slice(new);
+            (at, start, searched) = (next_at, next_start, searched + new.len());
         }
         Some(splice.into())
     }
@@ -93,7 +93,8 @@ impl Splicing {
 impl Spliced {
     /// `batch`, with `splices` in place of its records under their keys. Both are in key order.
     pub(crate) fn of(batch: &Batch, splices: Vec<Entry>) -> Self {
-        let is_whole = |it: &&Entry| splices.binary_search_by(|own| own.key.cmp(&it.key)).is_err();
+        let mut left = splices.iter().peekable();
+        let is_whole = |it: &&Entry| left.next_if(|own| own.key == it.key).is_none();
         let writes = batch.writes.iter().filter(is_whole).cloned().collect();
         Self {
             rest: Batch { writes, receipts: batch.receipts.clone(), latest: batch.latest },
@@ -122,7 +123,7 @@ pub(crate) fn is_based_on(splice: &[u8], freshness: Freshness) -> bool {
 /// The value that `splice` makes of `base`; `None` if it does not fit, or has more than `bytes_max`.
 pub(crate) fn apply(splice: &[u8], base: &[u8], bytes_max: usize) -> Option<Bytes> {
     let mut rest = splice.get(size_of::<u64>()..)?;
-    let mut value = Vec::with_capacity(base.len() + rest.len());
+    let mut value = Vec::with_capacity(base.len() + rest.len() + REPEATED_BYTES);
     while !rest.is_empty() {
         let (start, copied, new) =
             (take_number(&mut rest)?, take_number(&mut rest)?, take_number(&mut rest)?);
@@ -143,14 +144,38 @@ fn digest(Freshness { version, touched, expires }: Freshness) -> [u8; 8] {
 
 /// The length of the common beginning.
 fn common(one: &[u8], other: &[u8]) -> usize {
-    let blocks = one.as_chunks::<64>().0.iter().zip(other.as_chunks::<64>().0);
-    let at = 64 * blocks.take_while(|(one, other)| one == other).count();
-    let words = one[at..].as_chunks::<8>().0.iter().zip(other[at..].as_chunks::<8>().0);
-    let at = at + 8 * words.take_while(|(one, other)| one == other).count();
+    let blocks = one.as_chunks::<BLOCK>().0.iter().zip(other.as_chunks::<BLOCK>().0);
+    let mut at = BLOCK * blocks.take_while(|(one, other)| one == other).count();
+    for (one, other) in one[at..].as_chunks::<WORD>().0.iter().zip(other[at..].as_chunks().0) {
+        if one != other {
+            let different_bits = u128::from_le_bytes(*one) ^ u128::from_le_bytes(*other);
+            return at + different_bits.trailing_zeros() as usize / 8;
+        }
+        at += WORD;
+    }
     at + one[at..].iter().zip(&other[at..]).take_while(|(one, other)| one == other).count()
 }
 
+/// The first of these places at which `value` has a word of `base`, and where `base` has it. That is at the same
+/// distance from the start, or from the end.
+fn next_common(base: &[u8], value: &[u8], places: Range<usize>) -> Option<(usize, usize)> {
+    let (start_max, at_max) = (base.len().checked_sub(WORD)?, value.len().checked_sub(WORD)?);
+    let (mut at, end) = (places.start, places.end.min(at_max + 1));
+    while at < end {
+        let word = &value[at..at + WORD];
+        // A place before the base's beginning wraps, and so lies beyond its end.
+        for start in [at, (at + start_max).wrapping_sub(at_max)] {
+            if start <= start_max && base[start..start + WORD] == *word {
+                return Some((at, start));
+            }
+        }
+        at += STRIDE;
+    }
+    None
+}
+
 #[expect(clippy::cast_possible_truncation, reason = "seven bits at a time")]
+#[inline]
 fn put_number(splice: &mut Vec<u8>, mut number: usize) {
     while number >= 0x80 {
         splice.push(number as u8 | 0x80);
@@ -159,9 +184,17 @@ fn put_number(splice: &mut Vec<u8>, mut number: usize) {
     splice.push(number as u8);
 }
 
+/// Most numbers have one byte or two.
+#[inline(always)]
 fn take_number(rest: &mut &[u8]) -> Option<usize> {
-    let (number, after) = postcard::take_from_bytes::<u32>(rest).ok()?;
-    *rest = after;
+    let number;
+    (number, *rest) = match **rest {
+        [low @ ..0x80, ref after @ ..] => (low.into(), after),
+        [low, high @ ..0x80, ref after @ ..] => {
+            (u32::from(low & 0x7f) | u32::from(high) << 7, after)
+        }
+        _ => postcard::take_from_bytes(rest).ok()?,
+    };
     number.try_into().ok()
 }
 
@@ -208,6 +241,25 @@ mod tests {
     fn a_splice_cannot_make_a_value_above_the_limit() {
         let twice = [0, 0, 0, 0, 0, 0, 0, 0, 0, 4, 0, 0, 4, 0];
         assert_eq!([8, 7].map(|max| apply(&twice, b"base", max)), [Some("basebase".into()), None]);
+    }
+
+    #[test]
+    fn a_common_beginning_ends_at_the_first_different_byte() {
+        for at in 0..3 * BLOCK {
+            let mut other = page();
+            other[at] ^= 0x80;
+            assert_eq!((common(&page(), &other), common(&page(), &other[..at])), (at, at));
+        }
+    }
+
+    #[test]
+    fn a_number_of_any_length_is_read_back() {
+        for number in [0, 0x7f, 0x80, 0x3fff, 0x4000, 0xffff_ffff] {
+            let mut bytes = Vec::new();
+            put_number(&mut bytes, number);
+            assert_eq!(take_number(&mut &bytes[..]), Some(number));
+            assert_eq!(take_number(&mut &bytes[..bytes.len() - 1]), None);
+        }
     }
 
     proptest! {
