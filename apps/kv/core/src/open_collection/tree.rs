@@ -8,17 +8,17 @@
 
 mod cursor;
 mod descent;
+mod held;
 mod prefetch;
 
 use std::ops::{ControlFlow, Range};
-
-use ahash::{AHashMap, RandomState};
 
 use crate::head::CollectionError;
 use crate::head::CollectionError::Damaged;
 use crate::head::Id;
 use crate::head::page::{LEAF_BYTES_MAX, Page, Weight};
 use cursor::Cursor;
+use held::Held;
 
 /// An evicted page is loaded with its siblings up to this size. In a larger tree, the first way down is loaded alone.
 pub(crate) const PREFETCHED_BYTES_MAX: u64 = 64 << 10;
@@ -59,8 +59,7 @@ pub(crate) struct Tree<'s> {
 /// The pages below a root, as one command sees them.
 struct Pages<'s> {
     reader: Reader<'s>,
-    /// Each with whether it has changed.
-    held: AHashMap<u64, (Page, bool)>,
+    held: Held,
     /// Stored pages that are no longer needed.
     freed: Vec<u64>,
     /// The numbers that this command has given out.
@@ -111,7 +110,7 @@ impl<'s> Tree<'s> {
         let lone_reads = if bytes <= PREFETCHED_BYTES_MAX { 0 } else { root.height() };
         let pages = Pages {
             reader: Reader { source, id, lone_reads, lone_reads_max: lone_reads, reads: 0 },
-            held: AHashMap::with_hasher(RandomState::with_seeds(1, 2, 3, 4)),
+            held: Held::new(),
             freed: Vec::new(),
             new: next..next,
         };
@@ -300,19 +299,15 @@ impl<'s> Tree<'s> {
     /// Writes or deletes a page that is not under its root.
     pub(crate) fn overwrite(&mut self, number: u64, page: Option<Page>) {
         match page {
-            Some(page) => drop(self.pages.held.insert(number, (page, true))),
+            Some(page) => _ = self.pages.held.insert(number, (page, true)),
             None => self.pages.free(number),
         }
     }
 
     pub(crate) fn into_writes(self) -> Writes {
         let Pages { held, freed, new, .. } = self.pages;
-        let mut pages = Vec::new();
-        for (number, (page, has_changed)) in held {
-            if has_changed {
-                pages.push((number, Some(page)));
-            }
-        }
+        let mut pages = Vec::with_capacity(held.len() + freed.len());
+        pages.extend(held.into_changed().map(|(number, page)| (number, Some(page))));
         pages.extend(freed.into_iter().map(|number| (number, None)));
         pages.sort_unstable_by_key(|(number, page)| (*number, page.is_none()));
         Writes { root: self.root, pages, next_number: new.end }

@@ -5,6 +5,7 @@ use std::ops::Range;
 use smallvec::SmallVec;
 
 use super::descent::{Way, fits};
+use super::held::SlotId;
 use super::{At, Result, Tree, Write};
 use crate::head::CollectionError::Damaged;
 use crate::head::page::{Child, LEAF_BYTES_MAX, Page};
@@ -14,10 +15,19 @@ pub(crate) struct Cursor<'t, 's> {
     tree: &'t mut Tree<'s>,
     at: At<'t>,
     /// A step for each branch, from the root on. A page's **depth** is the number of steps that lead to it.
-    path: SmallVec<[Way; 3]>,
+    path: SmallVec<[Step; 3]>,
     /// Of the entry in its leaf; empty if there is none.
     span: Range<usize>,
     value_bytes: usize,
+}
+
+/// From a branch to one of its children.
+struct Step {
+    child: Child,
+    /// Of the branch's entry.
+    span: Range<usize>,
+    /// Of the child.
+    slot: SlotId,
 }
 
 /// What a branch is to know of a child after a write below it.
@@ -82,20 +92,19 @@ impl<'t, 's> Cursor<'t, 's> {
         let (mut page, mut at) = (&*root, self.at);
         self.path.clear();
         while let Some(height) = page.height().checked_sub(1) {
-            let way = Way::find(page, &mut at)?;
-            let number = way.child.number;
-            page = match pages.held.get(&number) {
-                Some((below, _)) => below,
+            let Way { child, span } = Way::find(page, &mut at)?;
+            let slot = match pages.held.find(child.number) {
+                Some(slot) => slot,
                 None => {
-                    let below = pages.reader.read(way.child, page)?;
-                    pages.held.insert(number, (below, false));
-                    &pages.held[&number].0
+                    let below = pages.reader.read(child, page)?;
+                    pages.held.insert(child.number, (below, false))
                 }
             };
-            if !fits(page, number, height) {
+            page = pages.held.page(slot);
+            if !fits(page, child.number, height) {
                 return Err(Damaged);
             }
-            self.path.push(way);
+            self.path.push(Step { child, span, slot });
         }
         let (start, entry) = match at {
             At::Key(key) => page.search(key),
@@ -154,7 +163,8 @@ impl<'t, 's> Cursor<'t, 's> {
         write: Write<'_>,
         is_new: bool,
     ) -> Result<(Outcome, i64)> {
-        let (leaf, has_changed) = self.tree.pages.held.get_mut(&child.number).expect(IS_HELD);
+        let (depth, span) = (self.path.len(), self.span.clone());
+        let leaf = self.page(depth);
         let is_full = leaf.is_full(child.weight.count, write.bytes());
         // An entry at either end of a full leaf begins a new one. So a queue leaves full pages behind.
         if is_full && is_new && [1, leaf.end()].contains(&self.span.start) {
@@ -167,12 +177,12 @@ impl<'t, 's> Cursor<'t, 's> {
                 new.weight.bytes as i64,
             ));
         }
-        *has_changed = true;
-        let newest = leaf.replace(self.span.clone(), write.key, write.value);
-        let gained_bytes = newest.len() as i64 - self.span.len() as i64;
+        let leaf = self.page_mut(depth);
+        let newest = leaf.replace(span.clone(), write.key, write.value);
+        let gained_bytes = newest.len() as i64 - span.len() as i64;
         let child = child.grown(is_new.into(), gained_bytes);
         Ok(match is_full && (is_new || leaf.end() > LEAF_BYTES_MAX) {
-            true => (self.split(self.path.len(), child, newest)?, gained_bytes),
+            true => (self.split(depth, child, newest)?, gained_bytes),
             false => (child.into(), gained_bytes),
         })
     }
@@ -205,7 +215,7 @@ impl<'t, 's> Cursor<'t, 's> {
         let leaf = self.page_mut(self.path.len());
         leaf.remove(span);
         let mut is_empty = leaf.is_empty();
-        while let Some(Way { child, span }) = self.path.pop() {
+        while let Some(Step { child, span, .. }) = self.path.pop() {
             if is_empty {
                 self.tree.pages.free(child.number);
             }
@@ -218,22 +228,23 @@ impl<'t, 's> Cursor<'t, 's> {
         }
     }
 
+    #[inline]
     fn page(&self, depth: usize) -> &Page {
-        let Some(way) = self.path[..depth].last() else { return &self.tree.root };
-        &self.tree.pages.held.get(&way.child.number).expect(IS_HELD).0
+        match self.path[..depth].last() {
+            Some(step) => self.tree.pages.held.page(step.slot),
+            None => &self.tree.root,
+        }
     }
 
     /// The page at `depth`, which then counts as changed.
     #[inline]
     fn page_mut(&mut self, depth: usize) -> &mut Page {
-        let Some(way) = self.path[..depth].last() else { return &mut self.tree.root };
-        let (page, has_changed) = self.tree.pages.held.get_mut(&way.child.number).expect(IS_HELD);
-        *has_changed = true;
-        page
+        match self.path[..depth].last() {
+            Some(step) => self.tree.pages.held.page_mut(step.slot),
+            None => &mut self.tree.root,
+        }
     }
 }
-
-const IS_HELD: &str = "the pages on a cursor's way are held";
 
 impl Outcome {
     /// Writes it into the branch whose entry for the child ends at `end`.

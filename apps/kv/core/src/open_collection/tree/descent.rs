@@ -84,7 +84,7 @@ impl Pages<'_> {
 
     /// Takes a child of `branch` out of the pages that are held, or reads it.
     pub(super) fn take(&mut self, child: Child, branch: &Page) -> Result<(Page, bool)> {
-        let taken = match self.held.remove(&child.number) {
+        let taken = match self.held.remove(child.number) {
             Some(held) => held,
             None => (self.reader.read(child, branch)?, false),
         };
@@ -99,7 +99,7 @@ impl Pages<'_> {
     }
 
     pub(super) fn free(&mut self, number: u64) {
-        self.held.remove(&number);
+        self.held.remove(number);
         if !self.new.contains(&number) {
             self.freed.push(number);
         }
