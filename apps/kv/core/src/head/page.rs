@@ -34,7 +34,7 @@ pub(crate) struct Weight {
 }
 
 /// What a branch knows of a page below it. It is stored as three numbers of eight bytes, big-endian.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Child {
     pub number: u64,
     pub weight: Weight,

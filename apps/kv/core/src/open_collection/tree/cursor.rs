@@ -136,10 +136,13 @@ impl<'t, 's> Cursor<'t, 's> {
         };
         let (mut outcome, gained_bytes) = self.write_leaf(leaf, write, is_new)?;
         for depth in (1..self.path.len()).rev() {
-            let (child, end) = (self.path[depth - 1].child, self.path[depth].span.end);
-            let branch = self.page_mut(depth);
-            let is_full = branch.is_full(child.weight.count, write.bytes());
-            outcome.enter(branch, end);
+            let (child, below) = (self.path[depth - 1].child, &self.path[depth]);
+            let is_full = self.page(depth).is_full(child.weight.count, write.bytes());
+            // A value that keeps its length changes no branch, and each page written is paid for by all owners.
+            if outcome.child != below.child || !outcome.later.is_empty() {
+                let end = below.span.end;
+                outcome.enter(self.page_mut(depth), end);
+            }
             let child = child.grown(is_new.into(), gained_bytes);
             outcome = if is_full { self.split(depth, child, 0..0)? } else { child.into() };
         }

@@ -245,6 +245,18 @@ fn removing_a_key_that_is_not_there_writes_no_page() {
 }
 
 #[test]
+fn a_value_that_keeps_its_length_is_written_without_the_branches_above_it() {
+    let mut disk = Disk::default();
+    disk.run(|tree| (0..200).for_each(|key| _ = tree.put(&[key], &[7; 700]).unwrap()));
+    let pages_written = |length| {
+        let mut tree = disk.tree();
+        tree.put(&[0], &vec![8; length]).unwrap();
+        tree.into_writes().pages.len()
+    };
+    assert_eq!([700, 699].map(pages_written), [1, 2]);
+}
+
+#[test]
 fn a_missing_page_is_an_error() {
     let mut disk = Disk::default();
     disk.run(|tree| (0..9).for_each(|rank| tree.insert_at(rank, &[7; 1_500]).unwrap()));
