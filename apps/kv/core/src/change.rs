@@ -249,9 +249,7 @@ impl Edit {
             Self::Put { value, expires } => keys.put(Event::Set, key, value, expires),
             Self::Delete => found.map_or(Ok(()), |_| keys.delete(Event::Del, key)),
             Self::Increment { by, expires } => {
-                let number = value.map_or(Ok(0), integer).map_err(|_| Unmet::NotAnInteger)?;
-                let sum = number.checked_add(by).ok_or(Unmet::Overflow)?;
-                keys.put(Event::Incrby, key, sum.to_string().into(), or_new(expires))
+                increment(keys, key, value, by, or_new(expires)).map(drop)
             }
             Self::Append { suffix, expires } => {
                 let value = value.unwrap_or_default();
@@ -261,6 +259,19 @@ impl Edit {
             Self::Expire(at) => found.map_or(Ok(()), |found| keys.expire(key, found, at)),
         }
     }
+}
+
+/// Adds to `value`, which `key` has, and returns the sum.
+pub(crate) fn increment(
+    keys: &mut Keyspace<'_, '_>,
+    key: &[u8],
+    value: Option<&[u8]>,
+    by: i64,
+    expires: Option<Expiry>,
+) -> Result<i64, Unmet> {
+    let number = value.map_or(Ok(0), integer).map_err(|_| Unmet::NotAnInteger)?;
+    let sum = number.checked_add(by).ok_or(Unmet::Overflow)?;
+    keys.put(Event::Incrby, key, sum.to_string().into(), expires).map(|()| sum)
 }
 
 impl Condition {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use peer_ring_core::planted;
 
-use crate::change::Edit;
+use crate::change::{Edit, increment};
 use crate::head::CollectionError;
 use crate::history::Event;
 use crate::keyspace::Keyspace;
@@ -43,9 +43,14 @@ impl Program {
     ///
     /// As in Redis, a command's own error does not undo the others. One that meets a [limit](CommandError::is_a_limit)
     /// undoes all, unless they are only neighbours in a pipeline.
-    pub(crate) fn run(self, keys: &mut Keyspace<'_, '_>) -> Ran {
+    pub(crate) fn run(mut self, keys: &mut Keyspace<'_, '_>) -> Ran {
         if !self.watched.iter().all(|it| it.is_unchanged(keys)) {
             return Ran { replies: None, published: Vec::new() };
+        }
+        for op in &mut self.ops {
+            if let Op::Collection(words) = op {
+                words.name = words.row();
+            }
         }
         let begins_with = |mark| matches!(self.ops.first(), Some(Op::Say(first)) if *first == mark);
         let (is_marked, is_piped) = (begins_with(TRANSACTION), begins_with(PIPELINE));
@@ -155,13 +160,10 @@ impl<'a, 'r> Runner<'_, 'a, 'r> {
             }
             Op::Watch(key) => Value::Bulk(encode(&WatchedState::of_record(self.keys, &key)).into()),
             Op::SetTimers(pass) => Value::Bulk(encode(&self.keys.set_timers(pass)).into()),
-            Op::Collection(mut words) => {
-                words.name = words.row();
-                match words.name.map(|row| row.handler) {
-                    Some(Handler::RunOnKeys(run)) => run(self.keys, &words.words, self.fresh)?,
-                    Some(_) | None => words.run(&self.lend().reading_at_most(room))?,
-                }
-            }
+            Op::Collection(words) => match words.row().map(|row| row.handler) {
+                Some(Handler::RunOnKeys(run)) => run(self.keys, &words.words, self.fresh)?,
+                Some(_) | None => words.run(&self.lend().reading_at_most(room))?,
+            },
         };
         if reply.bytes() > room { Err(too_large) } else { Ok(reply) }
     }
@@ -191,11 +193,7 @@ impl<'a, 'r> Runner<'_, 'a, 'r> {
             KeyOp::SetNew(value) => {
                 self.keys.put(Event::Set, key, value, fresh).map(|()| Value::Integer(1))?
             }
-            KeyOp::Increment(by) => {
-                let before = value.map_or(Ok(0), super::times::integer)?;
-                Edit::Increment { by, expires }.make(self.keys, key, found)?;
-                Value::Integer(before + by)
-            }
+            KeyOp::Increment(by) => Value::Integer(increment(self.keys, key, value, by, expires)?),
             KeyOp::IncrementFloat(by) => {
                 let sum = Bytes::from(float::sum(value.unwrap_or(b"0"), &by)?);
                 self.keys.put(Event::Incrbyfloat, key, sum.clone(), expires)?;

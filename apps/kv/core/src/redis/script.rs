@@ -208,7 +208,7 @@ impl Engine {
                 self.budget.spend(STEPS_A_LOOK.into())?;
                 let before = runner.keys.work_bytes;
                 let reply =
-                    values::words(words).and_then(|words| command(runner, &words, may_write));
+                    values::words(&words).and_then(|words| command(runner, &words, may_write));
                 let reply = match reply {
                     Ok(reply) | Err(Failed::Own(reply)) => reply,
                     Err(Failed::Missed(reply)) => {

@@ -33,7 +33,9 @@ struct Known {
 impl Scripts {
     pub fn find(&self, digest: &[u8]) -> Option<Bytes> {
         let known = self.0.read().unwrap_or_else(PoisonError::into_inner);
-        known.sources.get(&digest.to_ascii_lowercase()).cloned()
+        // Clients send it back in lower case, as they got it.
+        let source = known.sources.get(digest);
+        source.or_else(|| known.sources.get(&digest.to_ascii_lowercase())).cloned()
     }
 
     /// Keeps a script, and returns its digest. The error is the reply that says why it is none.

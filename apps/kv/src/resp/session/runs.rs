@@ -173,18 +173,19 @@ impl<N: SessionNode> Session<N> {
 
     /// Shares out the answer to a run of `count` commands, the first of which has this place in the queue.
     pub(super) fn answer_run(&mut self, at: usize, count: usize, answer: StoreResult) {
-        let answers = match answer {
+        match answer {
             Ok(Reply::Redis(Some(replies))) if (count..=count + 1).contains(&replies.len()) => {
                 // The first may be that of the mark.
                 let marks = replies.len() - count;
-                replies
-                    .into_iter()
-                    .skip(marks)
-                    .map(|reply| Ok(Reply::Redis(Some(vec![reply]))))
-                    .collect()
+                let own = |reply| Ok(Reply::Redis(Some(vec![reply])));
+                self.answer_each(at, replies.into_iter().skip(marks).map(own));
             }
-            other => vec![other; count],
-        };
+            other => self.answer_each(at, std::iter::repeat_n(other, count)),
+        }
+    }
+
+    /// Gives one answer to each open request from this place in the queue on.
+    fn answer_each(&mut self, at: usize, answers: impl Iterator<Item = StoreResult>) {
         // Between them lie only requests that were refused.
         let places = self.queue.range_mut(at..).filter(|it| !it.job.is_done());
         let mut requests = self.asking.for_request(self.first, self.state.output.len());

@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use peer_ring_fronts::Request;
 use peer_ring_fronts::resp::spec::Need;
+use smallvec::SmallVec;
 
 use super::blocking;
 use crate::history::Event;
@@ -115,8 +116,11 @@ impl Call<'_> {
                 return Err(CommandError::Said(problem));
             }
         }
-        let scores: Option<Vec<_>> = pairs.iter().map(|[score, _]| float(score)).collect();
-        let (scores, mut set) = (scores.ok_or(CommandError::NotAFloat)?, self.open(1)?);
+        let mut scores = SmallVec::<[f64; 4]>::new();
+        for [score, _] in pairs {
+            scores.push(float(score).ok_or(CommandError::NotAFloat)?);
+        }
+        let mut set = self.open(1)?;
         set.prefetch(pairs.iter().map(|[_, member]| member_key(member)))?;
         set.prefetch(pairs.iter().zip(&scores).map(|([_, it], score)| score_key(*score, it)))?;
         let (mut count, mut last) = (0_u64, None);

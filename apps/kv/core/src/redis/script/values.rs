@@ -12,30 +12,34 @@ const DEPTH_MAX: usize = 32;
 const ELEMENT_BYTES: usize = 32;
 
 /// The words of a command that a script calls. There is at least one.
-pub(super) fn words(values: MultiValue) -> Result<Vec<Bytes>, Failed> {
+pub(super) fn words(values: &MultiValue) -> Result<Vec<Bytes>, Failed> {
     if values.is_empty() {
         return Err(Failed::Own(error(
             "ERR Please specify at least one argument for this redis lib call",
         )));
     }
-    let mut bytes = 0;
-    let word = |value| match value {
-        // One long string may be passed many times.
-        _ if bytes > super::MEMORY_BYTES_MAX => {
-            Err(Failed::Limit(error("TOOLARGE the command is too large")))
-        }
-        mlua::Value::String(text) => {
-            let word = Bytes::copy_from_slice(&text.as_bytes());
-            bytes += word.len();
-            Ok(word)
-        }
-        mlua::Value::Integer(number) => Ok(number.to_string().into()),
-        mlua::Value::Number(number) => Ok(number.to_string().into()),
-        _ => Err(Failed::Own(error(
-            "ERR Lua redis lib command arguments must be strings or integers",
-        ))),
-    };
-    values.into_iter().map(word).collect()
+    let (mut words, mut bytes) = (Vec::with_capacity(values.len()), 0);
+    for value in values {
+        words.push(match value {
+            // One long string may be passed many times.
+            _ if bytes > super::MEMORY_BYTES_MAX => {
+                return Err(Failed::Limit(error("TOOLARGE the command is too large")));
+            }
+            mlua::Value::String(text) => {
+                let word = Bytes::copy_from_slice(&text.as_bytes());
+                bytes += word.len();
+                word
+            }
+            mlua::Value::Integer(number) => number.to_string().into(),
+            mlua::Value::Number(number) => number.to_string().into(),
+            _ => {
+                return Err(Failed::Own(error(
+                    "ERR Lua redis lib command arguments must be strings or integers",
+                )));
+            }
+        });
+    }
+    Ok(words)
 }
 
 /// `KEYS` or `ARGV`.
