@@ -224,15 +224,17 @@ impl<'p> Entries<'p> {
     #[inline(always)]
     fn pass_below(&mut self, bound: u64) -> Option<&'p [u8]> {
         let (bytes, mut last, mut start) = (self.rest, 0, 0);
-        let start_max = bytes.len().checked_sub(10)?;
-        while start <= start_max
-            && let Some(&[key, value, word @ ..]) = bytes[start..].first_chunk::<10>()
+        let mut front = bytes.first_chunk::<10>()?;
+        let start_max = bytes.len() - front.len();
+        // An entry is passed only if ten bytes follow it. So one check serves both it and the next.
+        while let &[key, value, word @ ..] = front
             && key | value < 0x80
             && u64::from_be_bytes(word) < bound
             && let end = start + 2 + usize::from(key) + usize::from(value)
-            && end <= bytes.len()
+            && end <= start_max
+            && let Some(next) = bytes[end..].first_chunk()
         {
-            (last, start) = (start, end);
+            (last, start, front) = (start, end, next);
         }
         self.rest = &bytes[start..];
         (start > 0).then(|| &bytes[last..])
@@ -296,8 +298,8 @@ impl Entry<'_> {
     pub fn child(&self) -> Child {
         match self.value.as_chunks() {
             ([number, count, bytes], []) => {
-                let [number, count, bytes] = [*number, *count, *bytes].map(u64::from_be_bytes);
-                Child { number, weight: Weight { count, bytes } }
+                let (count, bytes) = (u64::from_be_bytes(*count), u64::from_be_bytes(*bytes));
+                Child { number: u64::from_be_bytes(*number), weight: Weight { count, bytes } }
             }
             _ => Child::default(),
         }
