@@ -258,13 +258,16 @@ local MISSING = {
   os = true, struct = true,
 }
 
-local of_globals = {
-  __metatable = false,
+setmetatable(globals, {
   __index = function(_, name)
     if MISSING[name] then host.miss() end
-    return globals[name]
-      or error("Script attempted to access nonexistent global variable '" .. tostring(name) .. "'", 2)
+    error("Script attempted to access nonexistent global variable '" .. tostring(name) .. "'", 2)
   end,
+})
+
+local of_globals = {
+  __metatable = false,
+  __index = globals,
   __newindex = function() error('Attempt to modify a readonly table', 2) end,
 }
 
