@@ -28,7 +28,7 @@ node:
   # instead.
   zone: null
   weight: null
-  # Number of threads, one shard each. 0 means one per core.
+  # Number of threads, one shard each. 0 means one per core, but only one on two cores.
   threads: 0
   # What links to peers travel in. plain: frames directly over TCP or TLS, or gRPC where the peer or a
   # proxy takes nothing else. grpc: only gRPC, which takes more CPU time.

@@ -116,7 +116,7 @@ pub struct NodeSection {
     /// The node's relative share of partitions, 1 by default. The node's own entry in a member list
     /// must not contradict it.
     pub weight: Option<u32>,
-    /// The number of threads, one shard each. 0 means one per core.
+    /// The number of threads, one shard each. 0 means one per core, but only one on two cores.
     pub threads: u8,
     /// What its links travel in.
     pub link_carrier: LinkCarrier,

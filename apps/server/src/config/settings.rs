@@ -81,7 +81,7 @@ impl NodeConfig {
     #[must_use]
     pub fn shards(&self) -> u8 {
         match self.node.threads {
-            0 => cores(),
+            0 => threads_for(available_parallelism().map_or(1, NonZero::get)),
             threads => threads,
         }
     }
@@ -147,9 +147,12 @@ impl NodeConfig {
     }
 }
 
-fn cores() -> u8 {
-    let cores = available_parallelism().map_or(1, NonZero::get);
-    u8::try_from(cores).unwrap_or(THREADS_MAX).min(THREADS_MAX)
+/// On two cores, a second thread costs more in hand-overs than it adds: the kernel's network code needs a core too.
+fn threads_for(cores: usize) -> u8 {
+    match cores {
+        ..=2 => 1,
+        _ => u8::try_from(cores).unwrap_or(THREADS_MAX).min(THREADS_MAX),
+    }
 }
 
 /// Fills in the derived values of a configuration that was not loaded from a file.
@@ -162,6 +165,11 @@ pub fn settled(config: NodeConfig) -> NodeConfig {
 mod tests {
     use super::*;
     use crate::config::discovery::{DiscoverySection, StaticMember, StaticSection};
+
+    #[test]
+    fn a_second_thread_needs_a_third_core() {
+        assert_eq!([1, 2, 3, 8, 1_000].map(threads_for), [1, 1, 3, 8, THREADS_MAX]);
+    }
 
     #[test]
     fn what_a_default_configuration_says_is_what_the_crates_default_to() {
