@@ -9,7 +9,6 @@
 //! know the field skip it. The others verify it *before* decoding anything, so no byte of a corrupt
 //! frame is trusted, not even its length or kind.
 
-use bytes::BufMut;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::error::WireError;
@@ -21,11 +20,11 @@ const KEY: u8 = 6 << 3 | 1;
 /// The bytes that a checksum adds to a frame.
 pub(crate) const CHECKSUM_BYTES: usize = 9;
 
-/// Adds the field to a frame that begins at `from`.
-pub(crate) fn put(frame: &mut (impl BufMut + AsRef<[u8]>), from: usize) {
-    let checksum = xxh3_64(&frame.as_ref()[from..]);
-    frame.put_u8(KEY);
-    frame.put_u64_le(checksum);
+/// Writes the field over the last bytes of `frame`.
+pub(crate) fn put(frame: &mut [u8]) {
+    let (covered, [key, checksum @ ..]) =
+        frame.split_last_chunk_mut::<CHECKSUM_BYTES>().expect("the frame has room for it");
+    (*key, *checksum) = (KEY, xxh3_64(covered).to_le_bytes());
 }
 
 /// Verifies the checksum and returns the frame without it.

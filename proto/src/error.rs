@@ -136,6 +136,7 @@ pub(crate) fn in_range<T: TryFrom<u64>>(
 }
 
 /// Refuses `bytes` over `bytes_max`.
+#[inline]
 pub(crate) fn check_size(
     what: &'static str,
     bytes: usize,
@@ -148,6 +149,7 @@ pub(crate) fn check_size(
 }
 
 /// Refuses `count` over `count_max`.
+#[inline]
 pub(crate) fn check_count(
     what: &'static str,
     count: usize,

@@ -2,9 +2,7 @@
 
 mod single;
 
-use std::ops::Range;
-
-use bytes::{Bytes, BytesMut};
+use bytes::{BufMut, Bytes, BytesMut};
 use peer_ring_core::peer::Message;
 use prost::Message as _;
 
@@ -15,7 +13,7 @@ use crate::hello::{Goodbye, Hello, Welcome, decode_goodbye, decode_hello, decode
 use crate::limits::{WireLimits, records_of};
 use crate::message::{self, compact};
 use crate::version::WireVersion;
-use crate::walk::{Field, fields};
+use crate::walk::fields;
 use crate::wire::{self, frame::Body};
 
 /// The fields of [`wire::Frame`].
@@ -27,9 +25,6 @@ const CHUNK: u32 = 5;
 /// The fields of [`wire::Batch`].
 pub(crate) const MESSAGES: u32 = 1;
 pub(crate) const COMPACT: u32 = 2;
-
-/// About what a message of a small command takes.
-const USUAL_MESSAGE_BYTES: usize = 48;
 
 /// The bytes of one frame, as a link carries them. They are unchecked until
 /// [`Frame::decode`] validates them.
@@ -74,12 +69,33 @@ impl Frame {
         version: WireVersion,
         limits: &WireLimits,
     ) -> Result<Self, WireError> {
-        let (number, body) = opened(raw, version, limits)?;
+        let mut messages = Vec::new();
+        let other = Self::unpack(&raw, version, limits, |message| messages.push(message))?;
+        Ok(other.unwrap_or(Self::Batch(messages)))
+    }
+
+    /// As [`Frame::decode`], but gives the messages of a batch to `take`, and returns only other frames.
+    ///
+    /// # Errors
+    /// As [`Frame::decode`]. If the checksum is right, `take` has had the messages before the invalid one.
+    #[inline]
+    pub fn unpack(
+        RawFrame(frame): &RawFrame,
+        version: WireVersion,
+        limits: &WireLimits,
+        take: impl FnMut(Message),
+    ) -> Result<Option<Self>, WireError> {
+        match opened(frame, version, limits)? {
+            (BATCH, batch) => decode_batch(frame, batch, version, limits, take).map(|()| None),
+            (number, body) => Self::decode_other(number, frame.slice_ref(body), limits).map(Some),
+        }
+    }
+
+    fn decode_other(number: u32, body: Bytes, limits: &WireLimits) -> Result<Self, WireError> {
         Ok(match number {
             HELLO => Self::Hello(decode_hello(body, limits)?),
             WELCOME => Self::Welcome(decode_welcome(body, limits)?),
             GOODBYE => Self::Goodbye(decode_goodbye(body, limits)?),
-            BATCH => Self::Batch(decode_batch(&body, version, limits)?),
             _ => Self::Chunk(decode_chunk(body)?),
         })
     }
@@ -104,14 +120,16 @@ impl Frame {
         let mut bytes = BytesMut::with_capacity(frame.encoded_len() + CHECKSUM_BYTES);
         frame.encode(&mut bytes).expect("a buffer grows as needed");
         if version.has_checksums() {
-            checksum::put(&mut bytes, 0);
+            bytes.put_bytes(0, CHECKSUM_BYTES);
+            checksum::put(&mut bytes);
         }
         RawFrame(bytes.freeze())
     }
 }
 
-/// The field number of the one body that a frame must have, and where its content is.
-fn only_body(bytes: &[u8]) -> Result<(u32, Range<usize>), WireError> {
+/// The field number of the one body that a frame must have, and its content.
+#[inline]
+fn only_body(bytes: &[u8]) -> Result<(u32, &[u8]), WireError> {
     let mut body = None;
     for field in fields("a frame", bytes) {
         let field = field?;
@@ -122,41 +140,51 @@ fn only_body(bytes: &[u8]) -> Result<(u32, Range<usize>), WireError> {
         if let Some((first, _)) = body {
             return Err(WireError::TwoBodies { first, second: number });
         }
-        body = Some((number, field.payload("a frame")?));
+        body = Some((number, &bytes[field.payload("a frame")?]));
     }
     body.ok_or(WireError::Missing { what: "a frame's body" })
 }
 
 /// A frame's body, after verifying the checksum if `version` requires one.
-fn opened(
-    raw: RawFrame,
+fn opened<'f>(
+    frame: &'f [u8],
     version: WireVersion,
     limits: &WireLimits,
-) -> Result<(u32, Bytes), WireError> {
-    let RawFrame(bytes) = raw;
-    check_size("a frame", bytes.len(), limits.frame_bytes_max)?;
-    let covered = if version.has_checksums() { checksum::verified(&bytes)? } else { &bytes };
-    let (number, at) = only_body(covered)?;
-    Ok((number, bytes.slice(at)))
+) -> Result<(u32, &'f [u8]), WireError> {
+    check_size("a frame", frame.len(), limits.frame_bytes_max)?;
+    only_body(if version.has_checksums() { checksum::verified(frame)? } else { frame })
 }
 
+/// Gives each message of `batch`, which is a part of `frame`, to `take`.
+#[inline]
 fn decode_batch(
-    bytes: &Bytes,
+    frame: &Bytes,
+    batch: &[u8],
     version: WireVersion,
     limits: &WireLimits,
-) -> Result<Vec<Message>, WireError> {
-    let mut messages = Vec::with_capacity((bytes.len() / USUAL_MESSAGE_BYTES).clamp(1, 256));
-    let mut records = 0;
-    for field in fields("a batch", bytes) {
+    mut take: impl FnMut(Message),
+) -> Result<(), WireError> {
+    let may_exceed = batch.len() > limits.least();
+    let (mut messages, mut records) = (0, 0);
+    for field in fields("a batch", batch) {
         let field = field?;
-        if !is_message(field.number, version) {
+        let number = field.number;
+        if !is_message(number, version) {
             continue;
         }
-        check_count("messages of a batch", messages.len() + 1, limits.batch_messages_max)?;
-        records += decode_message(bytes, field, limits, &mut messages)?;
+        messages += 1;
+        check_count("messages of a batch", messages, limits.batch_messages_max)?;
+        let bytes = &batch[field.payload("a batch")?];
+        if number == COMPACT && !may_exceed {
+            compact::read(frame, bytes, limits.records_max, &mut take)?;
+            continue;
+        }
+        let message = decode_checked(frame, (number, bytes), limits)?;
+        records += records_of(&message);
         check_count("records of a batch", records, limits.records_max)?;
+        take(message);
     }
-    Ok(messages)
+    Ok(())
 }
 
 /// Whether the field of a batch with this number is a message. Protocol 7 has the frames of version 6.
@@ -165,22 +193,18 @@ fn is_message(number: u32, version: WireVersion) -> bool {
     number == MESSAGES || number == COMPACT && version >= WireVersion::V6
 }
 
-/// Adds the message in a field of `batch` to `messages`. Returns the number of its records.
-#[inline]
-fn decode_message(
-    batch: &Bytes,
-    field: Field,
+/// The message in a field of a batch, if it is within all limits.
+fn decode_checked(
+    frame: &Bytes,
+    (number, bytes): (u32, &[u8]),
     limits: &WireLimits,
-    messages: &mut Vec<Message>,
-) -> Result<usize, WireError> {
-    let (number, at) = (field.number, field.payload("a batch")?);
+) -> Result<Message, WireError> {
     if number == MESSAGES {
-        messages.push(message::decode(batch.slice(at), limits)?);
-        return Ok(messages.last().map_or(0, records_of));
+        return message::decode(frame.slice_ref(bytes), limits);
     }
-    check_size("a message", at.len(), limits.message_bytes_max)?;
-    messages.push(compact::read(batch, &batch[at], limits.records_max)?);
-    messages.last().map_or(Ok(0), |message| limits.check_and_count(message))
+    check_size("a message", bytes.len(), limits.message_bytes_max)?;
+    let message = compact::read(frame, bytes, limits.records_max, |message| message)?;
+    limits.check(&message).map(|()| message)
 }
 
 fn decode_chunk(bytes: Bytes) -> Result<Chunk, WireError> {
@@ -189,7 +213,21 @@ fn decode_chunk(bytes: Bytes) -> Result<Chunk, WireError> {
     Ok(chunk.into())
 }
 
+/// Begins `slot` with the key and the length of a field that holds a message. Returns the place for its `bytes`.
+#[inline(always)]
+pub(crate) fn put_head(slot: &mut [u8], number: u32, bytes: usize) -> &mut [u8] {
+    slot[0] = delimited(number);
+    let (mut at, mut rest) = (1, bytes);
+    while rest >= 0x80 {
+        slot[at] = rest as u8 | 0x80;
+        (at, rest) = (at + 1, rest >> 7);
+    }
+    slot[at] = rest as u8;
+    &mut slot[at + 1..][..bytes]
+}
+
 /// The key of a field with this number that holds a message.
+#[inline]
 pub(crate) fn delimited(number: u32) -> u8 {
     u8::try_from(number << 3 | 2).expect("the numbers used here are below 16")
 }

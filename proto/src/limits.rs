@@ -98,6 +98,15 @@ impl WireLimits {
         self.check_body(&message.body).map(|()| records)
     }
 
+    /// The least of the limits that [`WireLimits::check`] puts on a compact message, and of that on its size. Each record
+    /// takes a byte at least, so an encoding of this many bytes exceeds none.
+    #[inline]
+    pub(crate) fn least(&self) -> usize {
+        let payload = self.command_bytes_max.min(self.reply_bytes_max).min(self.seen_bytes_max);
+        let record = self.key_bytes_max.min(self.value_bytes_max);
+        payload.min(record).min(self.records_max).min(self.message_bytes_max)
+    }
+
     fn check_body(&self, body: &Body) -> Result<(), WireError> {
         match body {
             Body::Request { request, .. } => self.check_request(request),
@@ -324,6 +333,13 @@ pub(crate) fn check_member(member: &Member) -> Result<(), WireError> {
         check_name(zone).map_err(bad_name)?;
     }
     check_size("a member's address", member.address.len(), ADDRESS_BYTES_MAX)
+}
+
+/// The one check of a compact message that its size cannot replace. Decoding includes it.
+#[inline]
+pub(crate) fn has_valid_plan(message: &Message) -> bool {
+    !matches!(&message.body, Body::Request { request: Request::Forward { plan, .. }, .. }
+        if check_plan(plan).is_err())
 }
 
 fn check_plan(plan: &Plan) -> Result<(), WireError> {

@@ -13,7 +13,7 @@ mod large;
 
 use std::collections::VecDeque;
 
-use bytes::{Buf, BufMut, BytesMut};
+use bytes::{Buf, BytesMut};
 use peer_ring_core::id::RequestId;
 use peer_ring_core::peer::{Body, Message, Response};
 use prost::Message as _;
@@ -21,8 +21,8 @@ use thiserror::Error;
 
 use crate::checksum::{self, CHECKSUM_BYTES};
 use crate::error::{WireError, check_size};
-use crate::frame::{BATCH, COMPACT, Frame, MESSAGES, RawFrame, delimited};
-use crate::limits::WireLimits;
+use crate::frame::{BATCH, COMPACT, Frame, MESSAGES, RawFrame, put_head};
+use crate::limits::{WireLimits, has_valid_plan};
 use crate::message;
 use crate::message::compact::{self, Compact};
 use crate::version::WireVersion;
@@ -35,6 +35,8 @@ const HEAD_BYTES: usize = 11;
 const OVERHEAD_BYTES: usize = 64;
 /// The initial capacity of an open batch.
 const OPEN_BYTES: usize = 8 * 1024;
+/// So much room is made ahead at a time, since making it costs as much as writing a small message.
+const AHEAD_BYTES: usize = 1024;
 /// The largest batch of several messages. A peer answers none of them until the whole batch has arrived.
 const BATCH_BYTES_MAX: usize = 64 * 1024;
 /// The in-flight notices are repeated after this many bytes of large messages.
@@ -76,7 +78,13 @@ pub struct Packer {
     version: WireVersion,
     /// Whether the peer reads compact messages.
     is_compact: bool,
+    /// The largest batch of several messages under these limits.
+    batch_bytes_max: usize,
+    /// A message up to this size is within all limits, and so are the records of its batch.
+    unchecked_bytes_max: usize,
+    /// The open batch, and room after it.
     open: BytesMut,
+    open_bytes: usize,
     open_messages: usize,
     open_records: usize,
     room: QueueLimits,
@@ -103,11 +111,19 @@ impl Packer {
             chunk_bytes_max > 0 && chunk_bytes_max + OVERHEAD_BYTES <= frame_bytes_max,
             "a chunk of {chunk_bytes_max} bytes does not fit into a frame of {frame_bytes_max}"
         );
+        let batch_bytes_max = frame_bytes_max.min(BATCH_BYTES_MAX);
+        let unchecked_bytes_max = match batch_bytes_max <= limits.least() {
+            true => batch_bytes_max.min(chunk_bytes_max),
+            false => 0,
+        };
         Self {
+            batch_bytes_max,
+            unchecked_bytes_max,
             limits: *limits,
             version,
             is_compact: false,
             open: BytesMut::new(),
+            open_bytes: 0,
             open_messages: 0,
             open_records: 0,
             room,
@@ -146,13 +162,32 @@ impl Packer {
         let compact = Compact::of(&message).filter(|_| self.is_compact);
         if let Some(compact) = compact.filter(|it| it.size() <= small_bytes_max) {
             self.check_small_room()?;
-            compact.write(self.slot_for(COMPACT, compact.size(), records));
+            self.push_compact(&compact, records);
             return Ok(());
         }
         self.push_any(message, records)
     }
 
-    #[inline(never)]
+    /// Adds a message if it is compact and too small to exceed a limit, and there is room. Returns `false` if
+    /// [`Packer::push`] must decide. The bytes are the same either way.
+    #[must_use]
+    pub fn try_push(&mut self, message: &Message) -> bool {
+        let Some(compact) = Compact::of(message) else { return false };
+        let fits = self.is_compact
+            && compact.size() <= self.unchecked_bytes_max
+            && has_valid_plan(message)
+            && self.check_small_room().is_ok();
+        if fits {
+            self.push_compact(&compact, 0);
+        }
+        fits
+    }
+
+    #[inline(always)]
+    fn push_compact(&mut self, compact: &Compact<'_>, records: usize) {
+        compact.write(self.slot_for(COMPACT, compact.size(), records));
+    }
+
     fn push_any(&mut self, message: Message, records: usize) -> Result<(), PackError> {
         let (epoch, answers) = (message.epoch, answered(&message));
         let message = message::to_wire(message, self.version);
@@ -174,8 +209,9 @@ impl Packer {
         Ok(())
     }
 
+    #[inline]
     fn check_small_room(&self) -> Result<(), PackError> {
-        let bytes = self.closed_bytes + self.open.len();
+        let bytes = self.closed_bytes + self.open_bytes;
         if bytes < self.room.small_bytes_max { Ok(()) } else { Err(PackError::Full { bytes }) }
     }
 
@@ -186,28 +222,33 @@ impl Packer {
     }
 
     /// Adds a message of this size to the open batch, and returns the place for its bytes.
-    #[inline]
+    #[inline(always)]
     fn slot_for(&mut self, field: u32, bytes: usize, records: usize) -> &mut [u8] {
         let field_bytes = 1 + prost::length_delimiter_len(bytes) + bytes;
         if !self.has_room(field_bytes, records) {
             self.close();
         }
-        if self.open_messages == 0 {
-            self.open.reserve(OPEN_BYTES);
-            self.open.put_bytes(0, HEAD_BYTES);
-        }
         self.open_messages += 1;
         self.open_records += records;
-        // Writing into a slice of the right length avoids a capacity check per byte.
-        let began = self.open.len();
-        self.open.resize(began + field_bytes, 0);
-        let mut slot = &mut self.open[began..];
-        slot.put_u8(delimited(field));
-        prost::encode_length_delimiter(bytes, &mut slot).expect("its room was measured");
-        slot
+        let began = self.open_bytes.max(HEAD_BYTES);
+        self.open_bytes = began + field_bytes;
+        if self.open.len() < self.open_bytes + CHECKSUM_BYTES {
+            self.make_room();
+        }
+        put_head(&mut self.open[began..], field, bytes)
+    }
+
+    #[inline(never)]
+    fn make_room(&mut self) {
+        let wanted_bytes = self.open_bytes + AHEAD_BYTES;
+        if self.open.capacity() < wanted_bytes {
+            self.open.reserve(wanted_bytes.max(OPEN_BYTES) - self.open.len());
+        }
+        self.open.resize(wanted_bytes, 0);
     }
 
     /// The next frame to send, with whatever was added up to now.
+    #[inline]
     pub fn pop(&mut self) -> Option<RawFrame> {
         if self.large.is_empty() {
             return self.pop_batch();
@@ -219,9 +260,10 @@ impl Packer {
     }
 
     /// The number of queued bytes.
+    #[inline]
     #[must_use]
     pub fn pending_bytes(&self) -> usize {
-        self.closed_bytes + self.open.len() + self.large_bytes
+        self.closed_bytes + self.open_bytes + self.large_bytes
     }
 
     /// Whether there is nothing to send.
@@ -231,11 +273,11 @@ impl Packer {
     }
 
     /// Whether one more message fits into the open batch.
+    #[inline]
     fn has_room(&self, field_bytes: usize, records: usize) -> bool {
         self.open_messages < self.limits.batch_messages_max
             && self.open_records + records <= self.limits.records_max
-            && self.open.len() + field_bytes + CHECKSUM_BYTES
-                <= self.limits.frame_bytes_max.min(BATCH_BYTES_MAX)
+            && self.open_bytes + field_bytes + CHECKSUM_BYTES <= self.batch_bytes_max
     }
 
     fn push_large(&mut self, message: wire::Message, notice: Option<wire::Message>) {
@@ -272,36 +314,40 @@ impl Packer {
         self.large = large;
     }
 
+    #[inline]
     fn pop_batch(&mut self) -> Option<RawFrame> {
-        if self.closed.is_empty() {
-            self.close();
-        }
-        let frame = self.closed.pop_front()?;
+        let Some(frame) = self.closed.pop_front() else {
+            return (self.open_messages > 0).then(|| self.take_open());
+        };
         self.closed_bytes -= frame.0.len();
         Some(frame)
     }
 
+    #[inline]
+    fn close(&mut self) {
+        if self.open_messages > 0 {
+            let frame = self.take_open();
+            self.closed_bytes += frame.0.len();
+            self.closed.push_back(frame);
+        }
+    }
+
     /// Turns the open batch into a frame by writing the header directly before it and any trailer
     /// directly after it.
-    fn close(&mut self) {
-        if self.open_messages == 0 {
-            return;
-        }
+    fn take_open(&mut self) -> RawFrame {
         self.open_messages = 0;
         self.open_records = 0;
-        let batch_bytes = self.open.len() - HEAD_BYTES;
-        let head_bytes = 1 + prost::length_delimiter_len(batch_bytes);
-        let head_at = HEAD_BYTES - head_bytes;
-        let mut head = &mut self.open[head_at..HEAD_BYTES];
-        head.put_u8(delimited(BATCH));
-        prost::encode_length_delimiter(batch_bytes, &mut head).expect("its room was measured");
+        let open_bytes = std::mem::take(&mut self.open_bytes);
+        let batch_bytes = open_bytes - HEAD_BYTES;
+        let head_at = HEAD_BYTES - 1 - prost::length_delimiter_len(batch_bytes);
+        let end = open_bytes + if self.version.has_checksums() { CHECKSUM_BYTES } else { 0 };
+        put_head(&mut self.open[head_at..], BATCH, batch_bytes);
         if self.version.has_checksums() {
-            checksum::put(&mut self.open, head_at);
+            checksum::put(&mut self.open[head_at..end]);
         }
-        let mut frame = self.open.split();
+        let mut frame = self.open.split_to(end).freeze();
         frame.advance(head_at);
-        self.closed_bytes += frame.len();
-        self.closed.push_back(RawFrame(frame.freeze()));
+        RawFrame(frame)
     }
 }
 

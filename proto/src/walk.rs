@@ -21,16 +21,20 @@ pub(crate) struct Field {
 
 impl Field {
     /// The payload's range. The field, part of `what`, must hold bytes, a string or a message.
+    #[inline]
     pub(crate) fn payload(self, what: &'static str) -> Result<Range<usize>, WireError> {
-        if self.is_delimited {
-            return Ok(self.at);
-        }
+        if self.is_delimited { Ok(self.at) } else { Err(self.misplaced(what)) }
+    }
+
+    #[cold]
+    fn misplaced(self, what: &'static str) -> WireError {
         let detail = format!("a number in field {} at byte {}", self.number, self.at.start);
-        Err(WireError::Malformed { what, detail })
+        WireError::Malformed { what, detail }
     }
 }
 
 /// The fields of `bytes`, the encoding of `what`; ends after the first error.
+#[inline]
 pub(crate) fn fields<'a>(what: &'static str, bytes: &'a [u8]) -> Walk<'a> {
     Walk { what, bytes, at: 0 }
 }
@@ -45,23 +49,26 @@ pub(crate) struct Walk<'a> {
 impl Iterator for Walk<'_> {
     type Item = Result<Field, WireError>;
 
-    #[inline]
+    #[inline(always)]
     fn next(&mut self) -> Option<Self::Item> {
-        if self.at >= self.bytes.len() {
+        let began = self.at;
+        if began >= self.bytes.len() {
             return None;
         }
-        let began = self.at;
-        let field = self.field();
-        if let Err(detail) = field {
+        Some(self.field().map_err(|detail| {
             self.at = self.bytes.len();
-            let detail = format!("{detail} at byte {began} of {}", self.bytes.len());
-            return Some(Err(WireError::Malformed { what: self.what, detail }));
-        }
-        field.ok().map(Ok)
+            malformed(self.what, detail, began, self.bytes.len())
+        }))
     }
 }
 
+#[cold]
+fn malformed(what: &'static str, detail: &str, at: usize, bytes: usize) -> WireError {
+    WireError::Malformed { what, detail: format!("{detail} at byte {at} of {bytes}") }
+}
+
 impl Walk<'_> {
+    #[inline(always)]
     fn field(&mut self) -> Result<Field, &'static str> {
         let key = self.varint()?;
         let key = u32::try_from(key).map_err(|_| "a key over 32 bits")?;
@@ -85,6 +92,7 @@ impl Walk<'_> {
         }
     }
 
+    #[inline(always)]
     fn skip(&mut self, bytes: u64) -> Result<Range<usize>, &'static str> {
         let began = self.at;
         let left = self.bytes.len() - began;
@@ -93,7 +101,12 @@ impl Walk<'_> {
         Ok(began..self.at)
     }
 
+    #[inline(always)]
     fn varint(&mut self) -> Result<u64, &'static str> {
+        if let Some(&byte @ ..128) = self.bytes.get(self.at) {
+            self.at += 1;
+            return Ok(byte.into());
+        }
         let mut value = 0;
         for shift in (0..64).step_by(7) {
             let byte = *self.bytes.get(self.at).ok_or("a number that is cut off")?;

@@ -3,7 +3,6 @@
 //! The bytes are identical to a [`crate::Packer`]'s output for one message. The simulator sends
 //! every message this way.
 
-use bytes::BufMut;
 use peer_ring_core::peer::Message;
 use prost::Message as _;
 use prost::length_delimiter_len;
@@ -11,7 +10,7 @@ use prost::length_delimiter_len;
 use crate::checksum::{self, CHECKSUM_BYTES};
 use crate::error::WireError;
 use crate::frame::{
-    BATCH, COMPACT, MESSAGES, RawFrame, decode_message, delimited, is_message, opened,
+    BATCH, COMPACT, MESSAGES, RawFrame, decode_batch, is_message, opened, put_head,
 };
 use crate::limits::WireLimits;
 use crate::message;
@@ -47,17 +46,11 @@ impl RawFrame {
         let batch_bytes = 1 + length_delimiter_len(message_bytes) + message_bytes;
         let frame_bytes = 1 + length_delimiter_len(batch_bytes) + batch_bytes;
         let extra = if version.has_checksums() { CHECKSUM_BYTES } else { 0 };
-        let mut bytes = Vec::with_capacity(frame_bytes + extra);
-        // Writing into a slice of the right length avoids a capacity check per byte.
-        bytes.resize(frame_bytes, 0);
-        let mut slot = &mut bytes[..];
-        for (number, length) in [(BATCH, batch_bytes), (field, message_bytes)] {
-            slot.put_u8(delimited(number));
-            prost::encode_length_delimiter(length, &mut slot).expect("its room was measured");
-        }
-        write(slot);
+        let mut bytes = vec![0; frame_bytes + extra];
+        let batch = put_head(&mut bytes, BATCH, batch_bytes);
+        write(put_head(batch, field, message_bytes));
         if version.has_checksums() {
-            checksum::put(&mut bytes, 0);
+            checksum::put(&mut bytes);
         }
         Self(bytes.into())
     }
@@ -71,20 +64,20 @@ impl RawFrame {
         version: WireVersion,
         limits: &WireLimits,
     ) -> Result<Message, WireError> {
-        let (number, body) = opened(self, version, limits)?;
-        let mut found = None;
+        let (number, body) = opened(&self.0, version, limits)?;
+        let mut has_one = false;
         if number == BATCH {
-            for field in fields("a batch", &body) {
-                let field = field?;
-                if is_message(field.number, version) && found.replace(field).is_some() {
+            for field in fields("a batch", body) {
+                if is_message(field?.number, version) && std::mem::replace(&mut has_one, true) {
                     let what = "messages of a single-message frame";
                     return Err(WireError::TooMany { what, count: 2, count_max: 1 });
                 }
             }
         }
-        let field = found.ok_or(WireError::Missing { what: "a frame's only message" })?;
-        let mut messages = Vec::with_capacity(1);
-        decode_message(&body, field, limits, &mut messages)?;
-        Ok(messages.remove(0))
+        let mut found = None;
+        if has_one {
+            decode_batch(&self.0, body, version, limits, |message| found = Some(message))?;
+        }
+        found.ok_or(WireError::Missing { what: "a frame's only message" })
     }
 }

@@ -128,9 +128,12 @@ fn message() -> impl Strategy<Value = Message> {
     (number(), body).prop_map(|(epoch, body)| Message { epoch: Epoch(epoch), body })
 }
 
+fn packer(limits: &WireLimits, protocol: u32) -> Packer {
+    Packer::new(limits, WireVersion::V6, QueueLimits::default()).under(protocol)
+}
+
 fn packed(messages: &[Message], protocol: u32) -> RawFrame {
-    let packer = Packer::new(&WireLimits::default(), WireVersion::V6, QueueLimits::default());
-    let mut packer = packer.under(protocol);
+    let mut packer = packer(&WireLimits::default(), protocol);
     messages.iter().for_each(|message| packer.push(message.clone()).unwrap());
     packer.pop().unwrap()
 }
@@ -246,12 +249,41 @@ fn they_are_held_to_the_limits() {
     }
 }
 
+#[test]
+fn none_is_pushed_unchecked_under_limits_that_it_could_exceed() {
+    let (usual, proposal) = (WireLimits::default(), &samples()[1]);
+    let pushes = |limits, protocol| packer(&limits, protocol).try_push(proposal);
+    assert!(pushes(usual, 7) && !pushes(usual, 6));
+    assert!(!pushes(WireLimits { records_max: 2, ..usual }, 7));
+    assert!(!pushes(WireLimits { value_bytes_max: 0, ..usual }, 7));
+    assert!(!pushes(WireLimits { chunk_bytes_max: 100, ..usual }, 7));
+}
+
+#[test]
+fn a_length_is_written_as_protobuf_does_at_each_of_its_widths() {
+    for bytes in (100..120).chain(16_350..16_370) {
+        let response = Response::Forwarded(Ok(vec![7; bytes].into()));
+        let body = Body::Response { id: RequestId(1), response };
+        let message = Message { epoch: Epoch(1), body };
+        assert_eq!(framed(&compact(&message).unwrap()), packed(&[message], 7));
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(1_000))]
 
     #[test]
     fn they_are_read_as_they_were_and_in_order_among_others(messages in vec(message(), 1..4)) {
         prop_assert_eq!(unpacked(packed(&messages, 7), &WireLimits::default()), Ok(Frame::Batch(messages)));
+    }
+
+    #[test]
+    fn those_that_are_pushed_unchecked_make_the_same_frame(messages in vec(message(), 1..4)) {
+        let mut packer = packer(&WireLimits::default(), 7);
+        for message in &messages {
+            prop_assert!(packer.try_push(message) || packer.push(message.clone()).is_ok());
+        }
+        prop_assert_eq!(packer.pop(), Some(packed(&messages, 7)));
     }
 
     #[test]

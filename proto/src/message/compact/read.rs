@@ -18,10 +18,21 @@ use crate::error::WireError;
 use crate::message::change::proposal;
 use crate::wire;
 
-/// The message in `bytes`, which are a part of `frame`. No list in it may have more than `records_max` entries.
-#[inline]
-pub(crate) fn read(frame: &Bytes, bytes: &[u8], records_max: usize) -> Result<Message, WireError> {
-    Reader { frame, rest: bytes }.whole("a valid compact message", |from| from.message(records_max))
+/// Gives `take` the message in `bytes`, which are a part of `frame`. No list in it may have more than `records_max` entries.
+///
+/// A message is large, and each return would copy it.
+#[inline(always)]
+pub(crate) fn read<T>(
+    frame: &Bytes,
+    bytes: &[u8],
+    records_max: usize,
+    take: impl FnOnce(Message) -> T,
+) -> Result<T, WireError> {
+    let mut reader = Reader { frame, rest: bytes };
+    match reader.message(records_max) {
+        Some(message) if reader.rest.is_empty() => Ok(take(message)),
+        Some(_) | None => Err(WireError::Missing { what: "a valid compact message" }),
+    }
 }
 
 /// A list of queries by itself.

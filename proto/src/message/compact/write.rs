@@ -6,6 +6,7 @@ use peer_ring_core::change::{
     Receipt, Slot, Step, Ticket,
 };
 use peer_ring_core::hlc::Stamp;
+use peer_ring_core::id::{Epoch, RequestId};
 use peer_ring_core::peer::{Body, Entry, Execute, Message, Request, Response};
 use peer_ring_core::record::{Freshness, Version};
 
@@ -43,19 +44,25 @@ impl<'m> Compact<'m> {
 trait Sink: Sized {
     fn put(&mut self, bytes: &[u8]) -> &mut Self;
 
+    /// As `put`, without a call to copy them.
+    #[inline(always)]
+    fn fixed<const N: usize>(&mut self, bytes: [u8; N]) -> &mut Self {
+        self.put(&bytes)
+    }
+
     #[inline(always)]
     fn byte(&mut self, number: impl Into<u8>) -> &mut Self {
-        self.put(&[number.into()])
+        self.fixed([number.into()])
     }
 
     #[inline(always)]
     fn long(&mut self, number: u64) -> &mut Self {
-        self.put(&number.to_le_bytes())
+        self.fixed(number.to_le_bytes())
     }
 
     #[inline(always)]
     fn count(&mut self, count: usize) -> &mut Self {
-        self.put(&u32::try_from(count).unwrap_or(u32::MAX).to_le_bytes())
+        self.fixed(u32::try_from(count).unwrap_or(u32::MAX).to_le_bytes())
     }
 
     #[inline(always)]
@@ -74,6 +81,11 @@ trait Sink: Sized {
             Some(value) => write(self.byte(true), value),
             None => self.byte(false),
         }
+    }
+
+    #[inline(always)]
+    fn head(&mut self, kind: u8, (epoch, id): (Epoch, RequestId)) -> &mut Self {
+        self.byte(kind).long(epoch.0).long(id.0)
     }
 
     #[inline(always)]
@@ -106,6 +118,14 @@ impl Sink for &mut [u8] {
         self.split_off_mut(..bytes.len()).expect("its room was measured").copy_from_slice(bytes);
         self
     }
+
+    #[inline(always)]
+    fn fixed<const N: usize>(&mut self, bytes: [u8; N]) -> &mut Self {
+        let (first, rest) =
+            std::mem::take(self).split_first_chunk_mut().expect("its room was measured");
+        (*first, *self) = (bytes, rest);
+        self
+    }
 }
 
 impl Sink for Vec<u8> {
@@ -116,16 +136,16 @@ impl Sink for Vec<u8> {
 }
 
 /// `None` if the message has no compact form.
-#[inline]
+#[inline(always)]
 fn write<S: Sink>(Message { epoch, body }: &Message, to: &mut S) -> Option<()> {
     let (Body::Request { id, .. } | Body::Response { id, .. }) = body else { return None };
-    let head = |to: &mut S, kind: u8| _ = to.byte(kind).long(epoch.0).long(id.0);
+    let head = (*epoch, *id);
     match body {
         Body::Request {
             request: Request::Change(ChangeRequest { partition, n, step }), ..
         } => {
-            head(to, if let Step::Decide(_) = step { Kind::DECIDE } else { Kind::PROPOSE });
-            to.put(&partition.0.to_le_bytes()).byte(*n);
+            to.head(if let Step::Decide(_) = step { Kind::DECIDE } else { Kind::PROPOSE }, head);
+            to.fixed(partition.0.to_le_bytes()).byte(*n);
             match step {
                 Step::Decide(slot) => _ = to.slot(*slot),
                 Step::Propose { slot, previous: Previous::Slot(previous), batch } => {
@@ -152,19 +172,11 @@ fn write<S: Sink>(Message { epoch, body }: &Message, to: &mut S) -> Option<()> {
                 },
             ..
         } => {
-            head(to, Kind::FORWARD);
+            to.head(Kind::FORWARD, head);
             let wire::Plan { kind, n, need, need_count, reconcile } = (*plan).into();
-            let plan = [
-                kind.cast_unsigned(),
-                n,
-                need.cast_unsigned(),
-                need_count,
-                reconcile.cast_unsigned(),
-            ];
-            to.put(&app.0.to_le_bytes())
-                .long(key.position())
-                .put(&plan.map(|it| it.to_le_bytes()[0]));
-            to.put(&timeout_ms.to_le_bytes()).optional(*until, |to, it| to.long(it.0));
+            let plan = [kind as u8, n as u8, need as u8, need_count as u8, reconcile as u8];
+            to.fixed(app.0.to_le_bytes()).long(key.position()).fixed(plan);
+            to.fixed(timeout_ms.to_le_bytes()).optional(*until, |to, it| to.long(it.0));
             to.optional(*stamp, |to, it| to.version(it.version).byte(it.is_second));
             to.optional(*namespace, |to, it| to.long(it.0));
             to.optional(change.as_ref(), |to, it| {
@@ -174,27 +186,27 @@ fn write<S: Sink>(Message { epoch, body }: &Message, to: &mut S) -> Option<()> {
         }
         Body::Request { request: Request::Execute(execute), .. } => {
             let Execute { partition, app, command, stamp, wants_seen, register } = execute;
-            head(to, Kind::EXECUTE);
-            to.put(&partition.0.to_le_bytes()).put(&app.0.to_le_bytes()).byte(*wants_seen);
+            to.head(Kind::EXECUTE, head);
+            to.fixed(partition.0.to_le_bytes()).fixed(app.0.to_le_bytes()).byte(*wants_seen);
             to.optional(*stamp, S::version).optional(*register, S::byte).payload(command);
         }
         Body::Request { request: Request::Query(list), .. } => {
-            head(to, Kind::QUERY);
+            to.head(Kind::QUERY, head);
             queries(to, list);
         }
-        Body::Response { response: Response::Applied, .. } => head(to, Kind::APPLIED),
+        Body::Response { response: Response::Applied, .. } => _ = to.head(Kind::APPLIED, head),
         Body::Response { response: Response::Forwarded(Ok(reply)), .. } => {
-            head(to, Kind::FORWARDED);
+            to.head(Kind::FORWARDED, head);
             to.payload(reply);
         }
         Body::Response { response: Response::Executed { reply, seen, vote }, .. } => {
-            head(to, Kind::EXECUTED);
+            to.head(Kind::EXECUTED, head);
             let vote = Some(*vote).filter(|vote| *vote != ReadVote::default());
             to.optional(vote, |to, it| to.slot(it.slot).slot(it.horizon).byte(it.is_undecided));
             to.payload(reply).payload(seen);
         }
         Body::Response { response: Response::Queried(list), .. } => {
-            head(to, Kind::QUERIED);
+            to.head(Kind::QUERIED, head);
             answers(to, list);
         }
         _ => return None,
@@ -202,7 +214,7 @@ fn write<S: Sink>(Message { epoch, body }: &Message, to: &mut S) -> Option<()> {
     Some(())
 }
 
-#[inline]
+#[inline(always)]
 fn proposal<S: Sink>(to: &mut S, Batch { writes, receipts, latest }: &Batch, splices: &[Entry]) {
     to.long(latest.0);
     for entries in [writes, splices] {
@@ -216,22 +228,22 @@ fn proposal<S: Sink>(to: &mut S, Batch { writes, receipts, latest }: &Batch, spl
     }
     to.count(receipts.len());
     for Receipt { ticket, reply, keep_ms } in receipts {
-        to.ticket(*ticket).put(&keep_ms.to_le_bytes()).optional(reply.as_deref(), S::payload);
+        to.ticket(*ticket).fixed(keep_ms.to_le_bytes()).optional(reply.as_deref(), S::payload);
     }
 }
 
-#[inline]
+#[inline(always)]
 fn queries(to: &mut impl Sink, list: &[Query]) {
     to.count(list.len());
     for Query { partition, n, epoch, command } in list {
-        to.put(&partition.0.to_le_bytes()).byte(*n).long(epoch.0);
+        to.fixed(partition.0.to_le_bytes()).byte(*n).long(epoch.0);
         to.optional(command.as_ref(), |to, (app, command)| {
-            to.put(&app.0.to_le_bytes()).payload(command)
+            to.fixed(app.0.to_le_bytes()).payload(command)
         });
     }
 }
 
-#[inline]
+#[inline(always)]
 fn answers(to: &mut impl Sink, QueryAnswers { answers, wall, shards }: &QueryAnswers) {
     to.byte(*shards).long(wall.0).count(answers.len());
     for answer in answers {
