@@ -83,13 +83,31 @@ impl NodeClock {
     /// Reads both clocks.
     #[must_use]
     pub fn now(&self) -> Now {
-        let span = self.origin.elapsed().as_nanos();
+        let tick = self.tick_at(tokio::time::Instant::now());
         let wall = match self.wall {
             WallClock::System => wall(),
             WallClock::Set(clock) => clock.wall(),
         };
-        let now = Now { tick: Instant(u64::try_from(span).unwrap_or(u64::MAX)), wall };
+        let now = Now { tick, wall };
         self.bounds.as_ref().map_or(now, |bounds| bounds.get().agree(now))
+    }
+
+    /// Advances a recent reading by the monotonic clock alone, which costs half as much.
+    pub(crate) fn now_after(&self, recent: Now) -> Now {
+        let tick = self.tick_at(tokio::time::Instant::now());
+        let passed_ms = tick.0.saturating_sub(recent.tick.0) / 1_000_000;
+        Now { tick, wall: Wall(recent.wall.0.saturating_add(passed_ms)) }
+    }
+
+    /// What the monotonic clock shows at `at`.
+    #[inline]
+    pub(crate) fn tick_at(&self, at: tokio::time::Instant) -> Instant {
+        Instant(0) + at.duration_since(self.origin)
+    }
+
+    /// When it shows `tick`.
+    pub(crate) fn instant_of(&self, tick: Instant) -> tokio::time::Instant {
+        self.origin + tick.since(Instant(0))
     }
 }
 

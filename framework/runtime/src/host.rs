@@ -3,9 +3,11 @@
 
 pub mod actor_host;
 pub mod app_panics;
+mod callers;
 pub mod control_port;
 pub(crate) mod late;
 pub(crate) mod listeners;
+mod peer_links;
 pub mod read_cache;
 pub mod replies;
 pub(crate) mod routing;

@@ -9,6 +9,9 @@
 //! reconnected, and the actors are notified of the loss. The frames travel directly over TCP or TLS, or in gRPC
 //! (`carrier.rs`).
 //!
+//! A frame passes through no task of its own. The first shard's host reads all links (`read.rs`), and each shard writes to
+//! a plain link's socket at the end of its turn (`Outbound::flush`).
+//!
 //! A stream may also be opened only to identify the node at an address. It closes after the
 //! response (`who.rs`).
 
@@ -23,6 +26,7 @@ pub(crate) mod outbound;
 mod plain;
 mod read;
 mod refusals;
+mod shared_task;
 pub(crate) mod table;
 mod transport;
 mod who;

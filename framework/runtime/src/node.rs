@@ -20,7 +20,7 @@ use axum::Router;
 use peer_ring_core::app::App;
 use peer_ring_core::key::Partitions;
 use peer_ring_core::membership::Fact;
-use peer_ring_core::wiring::{ControlIn, ShardIn};
+use peer_ring_core::wiring::ControlIn;
 use peer_ring_discovery::{Facts, Source};
 use peer_ring_storage::DiskWriter;
 use tokio::sync::oneshot;
@@ -33,6 +33,7 @@ use crate::flight::Flight;
 use crate::handle::Handle;
 use crate::host::actor_host::{Adjust, Inputs};
 use crate::host::control_port::ControlPort;
+use crate::host::shard_port::ShardPort;
 use crate::links::{self, Listener};
 use crate::node::stop::{NodeFailure, ShutdownPhase, Stopper};
 use crate::operating::stopping::Departure;
@@ -165,7 +166,7 @@ impl<A: App> Node<A> {
         self.stopper().begin();
         self.handle.shared.control.do_send(Inputs(vec![ControlIn::Leave]));
         for shard in &self.handle.shared.shards {
-            shard.do_send(Inputs(vec![ShardIn::Stopping]));
+            shard.do_send(Adjust(Box::new(ShardPort::stop)));
         }
         let begun = tokio::time::Instant::now();
         let patience = begun + self.stop_grace;

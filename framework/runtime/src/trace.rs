@@ -28,6 +28,7 @@ use std::time::Duration;
 use futures::channel::oneshot;
 
 pub(crate) use collect::Collector;
+pub(crate) use event::SERVICE;
 pub use report::{Note, Slowest, Span, SpanKind, Trace};
 pub use slow::SlowRequest;
 pub(crate) use slow::{SlowLog, Subject};

@@ -1,33 +1,37 @@
 //! The actor host: turns any actor into an actix actor.
 //!
 //! The host passes inputs and the time to the actor, and a [`NodePort`] performs the actor's
-//! orders. A **turn** takes all that is in the mailbox, and the actor may [gather](Actor::gather) it.
+//! orders. A **turn** takes all that is in the mailbox and in the host's [feeds](Feed), and the actor may [gather](Actor::gather) it.
 //!
 //! The host wakes the actor at its deadline. It checks the deadline on a timer and after every turn,
 //! because a busy mailbox starves timers. For the same reason a long turn is cut short, and the actor
-//! yields to the thread's other tasks. A panic in the actor stops the node, because the actor's
+//! yields to the thread's other tasks. Under load, the mailbox and the feeds get equal time.
+//! A panic in the actor stops the node, because the actor's
 //! state is then unknown.
 
+mod feeds;
+mod mailbox;
 pub mod stall;
 mod turns;
 
-use std::any::Any;
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::time::Duration;
 
 use actix::fut::WrapFuture;
-use actix::{AsyncContext, Context, Handler, Message};
-use futures::channel::oneshot;
+use actix::{ActorContext, AsyncContext, Context};
 use peer_ring_core::actor::{Actor, Instant, Now, Outbox};
 use peer_ring_core::panic::text_of;
 
 use crate::clock::NodeClock;
 use crate::flight::TurnObserver;
 use crate::node::stop::{NodeFailure, Stopper};
+use feeds::Feeds;
+pub use feeds::{Feed, FeedState};
+pub use mailbox::{Adjust, Attach, Calls, Inputs, Inspect, Look};
 use turns::Turns;
 
-/// How long an actor may work before it yields. Links and client connections run on the same
-/// thread, and a mailbox that is never empty would keep them from sending the actor's output.
+/// How long an actor may work for its mailbox, or for its feeds, before it yields. Client connections run on the same
+/// thread, and inputs that never end would keep them from sending the actor's output.
 const WORK_MAX: Duration = Duration::from_millis(5);
 
 /// Performs an actor's orders and passes external calls to the actor.
@@ -59,7 +63,12 @@ pub trait NodePort<A: Actor>: Sized + 'static {
     fn see_orders(&mut self, _: Now, _: &A, _: &Outbox<A::Out>) {}
 
     /// Called after every turn.
-    fn look(&mut self, actor: &A);
+    fn look(&mut self, now: Now, actor: &A);
+
+    /// When it wants to [look](NodePort::look) again, even without an input.
+    fn deadline(&self) -> Option<Instant> {
+        None
+    }
 
     /// Builds a report on the actor.
     fn report(&self, actor: &A) -> Self::Report;
@@ -77,52 +86,24 @@ pub struct ActorHost<A: Actor, P: NodePort<A>> {
     mailbox: usize,
     out: Outbox<A::Out>,
     echo: Outbox<A::In>,
-    /// The earliest deadline since the timer last fired, also by the timer's clock.
-    timer: Option<(Instant, tokio::time::Instant)>,
-    /// When the turn in progress began.
-    turn_since: Option<Instant>,
+    feeds: Feeds<A::In>,
+    /// The buffer for a feed's inputs.
+    fed: Vec<A::In>,
+    /// The earliest deadline since the timer last fired.
+    timer: Option<Instant>,
+    turn: Option<Turn>,
+    /// What the actor has been given last, in case it panics.
+    input_kind: &'static str,
     witness: Option<Box<dyn TurnObserver<A>>>,
 }
 
-/// Inputs for the actor, handled in one turn.
-#[derive(Message)]
-#[rtype(result = "()")]
-pub struct Inputs<T: Send + 'static>(pub Vec<T>);
-
-/// External calls, handled in one turn.
-#[derive(Message)]
-#[rtype(result = "()")]
-pub struct Calls<T: Send + 'static> {
-    /// The calls, in order.
-    pub calls: Vec<T>,
-    /// When the calls were queued.
-    since: tokio::time::Instant,
+/// The turn in progress.
+#[derive(Clone, Copy)]
+struct Turn {
+    began: Instant,
+    /// The time of its latest inputs.
+    latest: Now,
 }
-
-impl<T: Send + 'static> Calls<T> {
-    /// Stamps `calls` as queued now.
-    pub fn new(calls: Vec<T>) -> Self {
-        Self { calls, since: tokio::time::Instant::now() }
-    }
-}
-
-/// Asks for the port's report.
-#[derive(Message)]
-#[rtype(result = "()")]
-pub struct Inspect<T: Send + 'static>(pub oneshot::Sender<T>);
-
-/// Runs a closure with read access to the actor.
-#[derive(Message)]
-#[rtype(result = "()")]
-pub struct Look<A: 'static>(pub Box<dyn FnOnce(&A) + Send>);
-
-/// Changes the port and passes the resulting input to the actor.
-#[derive(Message)]
-#[rtype(result = "()")]
-pub struct Adjust<P: 'static, T: 'static>(pub PortChange<P, T>);
-
-/// A change to a port, which may return an input for the actor.
-pub type PortChange<P, T> = Box<dyn FnOnce(&mut P) -> Option<T> + Send>;
 
 // Nothing in here is pinned: a host is moved like any value.
 impl<A: Actor, P: NodePort<A>> Unpin for ActorHost<A, P> {}
@@ -134,9 +115,21 @@ where
 {
     /// Wraps `actor` in a host whose mailbox holds up to `mailbox` messages.
     pub fn new(actor: A, port: P, clock: NodeClock, stopper: Stopper, mailbox: usize) -> Self {
-        let (out, echo) = (Outbox::new(), Outbox::new());
-        let (timer, turn_since, witness) = (None, None, None);
-        Self { actor, port, clock, stopper, mailbox, out, echo, timer, turn_since, witness }
+        Self {
+            actor,
+            port,
+            clock,
+            stopper,
+            mailbox,
+            out: Outbox::new(),
+            echo: Outbox::new(),
+            feeds: Feeds::new(),
+            fed: Vec::new(),
+            timer: None,
+            turn: None,
+            input_kind: "its start",
+            witness: None,
+        }
     }
 
     /// Lets `witness` see every turn of the actor from now on.
@@ -146,114 +139,135 @@ where
         self
     }
 
-    /// Lets `take` hand over the inputs of one message, in the turn in progress or in a new one.
-    fn in_turn(
-        &mut self,
-        ctx: &mut Context<Self>,
-        take: impl FnOnce(&mut Self, &mut Context<Self>, Now),
-    ) {
-        let now = self.clock.now();
-        let since = *self.turn_since.get_or_insert(now.tick);
-        take(self, ctx, now);
-        if now.tick.since(since) >= WORK_MAX {
-            self.end_turn(ctx);
-            ctx.wait(tokio::task::yield_now().into_actor(self));
+    /// Lets `take` hand over the inputs of one message.
+    fn take_mail(&mut self, ctx: &mut Context<Self>, take: impl FnOnce(&mut Self, Now)) {
+        let Turn { began, latest: now } = self.continue_turn();
+        self.guarded(ctx, |host| take(host, now));
+        if now.tick.since(began) >= WORK_MAX {
+            // Otherwise they are read only when the mailbox is empty.
+            self.read_feeds(ctx);
+            self.pause(ctx);
         }
+    }
+
+    /// Takes the inputs of the feeds that were woken. Returns `false` if time ran out before they did.
+    fn read_feeds(&mut self, ctx: &mut Context<Self>) -> bool {
+        let mut began = None;
+        while ctx.state().alive() && self.feeds.poll_next(&mut self.fed) {
+            let (now, mut fed) = (self.continue_turn().latest, std::mem::take(&mut self.fed));
+            self.guarded(ctx, |host| fed.drain(..).for_each(|input| host.step(now, input)));
+            self.fed = fed;
+            if now.tick.since(*began.get_or_insert(now.tick)) >= WORK_MAX {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Reads the clock for more inputs, in the turn in progress or in a new one.
+    fn continue_turn(&mut self) -> Turn {
+        let latest = self.clock.now();
+        let began = self.turn.map_or(latest.tick, |turn| turn.began);
+        *self.turn.insert(Turn { began, latest })
+    }
+
+    /// Ends the turn, and lets the thread's other tasks run.
+    fn pause(&mut self, ctx: &mut Context<Self>) {
+        self.end_turn(ctx);
+        ctx.wait(tokio::task::yield_now().into_actor(self));
     }
 
     fn end_turn(&mut self, ctx: &mut Context<Self>) {
-        if self.turn_since.take().is_none() {
-            return;
-        }
-        let released = catch_unwind(AssertUnwindSafe(|| self.actor.release(&mut self.out)));
-        let now = self.clock.now();
-        self.perform(now);
-        self.check(ctx, released, "commands");
-        self.drain_echo(ctx, now);
-        self.finish(ctx, now);
+        let Some(turn) = self.turn.take() else { return };
+        self.input_kind = "commands";
+        self.guarded(ctx, |host| {
+            host.actor.release(&mut host.out);
+            let now = host.clock.now_after(turn.latest);
+            host.perform(now);
+            host.finish(now);
+        });
     }
 
     /// Wakes the actor if its deadline has passed, and sets the timer for the next deadline.
-    fn finish(&mut self, ctx: &mut Context<Self>, now: Now) {
+    fn finish(&mut self, now: Now) {
         let mut deadline = self.actor.deadline();
         if deadline.is_some_and(|at| at <= now.tick) {
-            self.begin(now, None);
-            let woken = catch_unwind(AssertUnwindSafe(|| self.actor.wake(now, &mut self.out)));
-            self.end(now, woken.is_err());
+            self.input_kind = "waking";
+            self.call_watched(now, None);
             self.perform(now);
-            self.check(ctx, woken, "waking");
-            self.drain_echo(ctx, now);
             deadline = self.actor.deadline();
         }
-        self.port.look(&self.actor);
-        if let Some(at) = deadline.filter(|at| self.timer.is_none_or(|(armed, _)| *at < armed)) {
-            self.timer = Some((at, tokio::time::Instant::now() + at.since(now.tick)));
+        self.port.look(now, &self.actor);
+        self.timer = earlier(self.timer, earlier(deadline, self.port.deadline()));
+    }
+
+    #[inline]
+    fn step(&mut self, now: Now, input: A::In) {
+        self.call(now, input);
+        if !self.out.is_empty() {
+            self.perform(now);
         }
     }
 
-    fn step(&mut self, ctx: &mut Context<Self>, now: Now, input: A::In) {
-        self.handle(ctx, now, input);
-        self.drain_echo(ctx, now);
-    }
-
-    fn drain_echo(&mut self, ctx: &mut Context<Self>, now: Now) {
-        while let Some(input) = self.echo.pop() {
-            self.handle(ctx, now, input);
-        }
-    }
-
-    fn handle(&mut self, ctx: &mut Context<Self>, now: Now, input: A::In) {
-        let kind = P::kind(&input);
-        self.begin(now, Some(&input));
+    #[inline(always)]
+    fn call(&mut self, now: Now, input: A::In) {
+        self.input_kind = P::kind(&input);
         // A witness must see each input with its own outputs.
-        let may_gather =
-            self.turn_since.is_some() && self.witness.is_none() && !self.port.is_tapping();
-        let handled = catch_unwind(AssertUnwindSafe(|| match may_gather {
+        match self.turn.is_some() && self.witness.is_none() && !self.port.is_tapping() {
             true => self.actor.gather(now, input, &mut self.out),
-            false => self.actor.handle(now, input, &mut self.out),
-        }));
-        self.end(now, handled.is_err());
-        self.perform(now);
-        self.check(ctx, handled, kind);
+            false => self.call_watched(now, Some(input)),
+        }
     }
 
-    fn begin(&mut self, now: Now, input: Option<&A::In>) {
+    /// Lets the actor handle `input` at once, or wakes it, before the eyes of the witness and the tap.
+    #[inline(never)]
+    fn call_watched(&mut self, now: Now, input: Option<A::In>) {
         if let Some(witness) = &mut self.witness {
-            witness.begin(now, input);
+            witness.begin(now, input.as_ref());
         }
         if self.port.is_tapping() {
-            self.port.see_input(now, input);
+            self.port.see_input(now, input.as_ref());
         }
-    }
-
-    fn end(&mut self, now: Now, is_panicked: bool) {
-        if self.port.is_tapping() && !is_panicked {
+        let outcome = catch_unwind(AssertUnwindSafe(|| match input {
+            Some(input) => self.actor.handle(now, input, &mut self.out),
+            None => self.actor.wake(now, &mut self.out),
+        }));
+        if self.port.is_tapping() && outcome.is_ok() {
             self.port.see_orders(now, &self.actor, &self.out);
         }
         if let Some(witness) = &mut self.witness
-            && !witness.end(&self.out, is_panicked)
+            && !witness.end(&self.out, outcome.is_err())
         {
             self.witness = None;
         }
+        outcome.unwrap_or_else(|panic| resume_unwind(panic));
     }
 
+    /// Performs the actor's orders, and gives it their immediate results.
     fn perform(&mut self, now: Now) {
-        while let Some(order) = self.out.pop() {
-            self.port.perform(now, order, &mut self.echo);
+        loop {
+            self.out.drain().for_each(|order| self.port.perform(now, order, &mut self.echo));
+            let Some(input) = self.echo.pop() else { return };
+            self.call(now, input);
         }
     }
 
-    fn check(
-        &mut self,
-        ctx: &mut Context<Self>,
-        outcome: Result<(), Box<dyn Any + Send>>,
-        input: &'static str,
-    ) {
-        if let Err(panic) = outcome {
-            let message = text_of(panic.as_ref());
+    /// Runs `work`, and stops the node if it panics.
+    #[inline]
+    fn guarded(&mut self, ctx: &mut Context<Self>, work: impl FnOnce(&mut Self)) {
+        if let Err(panic) = catch_unwind(AssertUnwindSafe(|| work(self))) {
+            let (input, message) = (self.input_kind, text_of(panic.as_ref()));
             self.stopper.fail(NodeFailure::Panicked { actor: P::NAME, input, message });
-            actix::ActorContext::terminate(ctx);
+            (self.turn, self.timer) = (None, None);
+            ctx.terminate();
         }
+    }
+}
+
+fn earlier(one: Option<Instant>, other: Option<Instant>) -> Option<Instant> {
+    match (one, other) {
+        (Some(one), Some(other)) => Some(one.min(other)),
+        (one, other) => one.or(other),
     }
 }
 
@@ -268,85 +282,7 @@ where
         ctx.set_mailbox_capacity(self.mailbox);
         ctx.spawn(Turns::new());
         let now = self.clock.now();
-        self.finish(ctx, now);
-    }
-}
-
-impl<A, P> Handler<Inputs<A::In>> for ActorHost<A, P>
-where
-    A: Actor + 'static,
-    A::In: Send,
-    P: NodePort<A>,
-{
-    type Result = ();
-
-    fn handle(&mut self, Inputs(inputs): Inputs<A::In>, ctx: &mut Self::Context) {
-        self.in_turn(ctx, |host, ctx, now| {
-            inputs.into_iter().for_each(|input| host.step(ctx, now, input));
-        });
-    }
-}
-
-impl<A, P> Handler<Calls<P::Call>> for ActorHost<A, P>
-where
-    A: Actor + 'static,
-    P: NodePort<A>,
-{
-    type Result = ();
-
-    fn handle(&mut self, Calls { calls, since }: Calls<P::Call>, ctx: &mut Self::Context) {
-        self.in_turn(ctx, |host, ctx, now| {
-            let waited = since.elapsed();
-            for call in calls {
-                if let Some(input) = host.port.admit(now, waited, call) {
-                    host.step(ctx, now, input);
-                }
-            }
-        });
-    }
-}
-
-impl<A, P> Handler<Inspect<P::Report>> for ActorHost<A, P>
-where
-    A: Actor + 'static,
-    P: NodePort<A>,
-{
-    type Result = ();
-
-    fn handle(&mut self, Inspect(reply): Inspect<P::Report>, ctx: &mut Self::Context) {
-        self.end_turn(ctx);
-        // The caller may be gone.
-        let _ = reply.send(self.port.report(&self.actor));
-    }
-}
-
-impl<A, P> Handler<Look<A>> for ActorHost<A, P>
-where
-    A: Actor + 'static,
-    P: NodePort<A>,
-{
-    type Result = ();
-
-    fn handle(&mut self, Look(show): Look<A>, ctx: &mut Self::Context) {
-        self.end_turn(ctx);
-        show(&self.actor);
-    }
-}
-
-impl<A, P> Handler<Adjust<P, A::In>> for ActorHost<A, P>
-where
-    A: Actor + 'static,
-    P: NodePort<A>,
-{
-    type Result = ();
-
-    fn handle(&mut self, Adjust(change): Adjust<P, A::In>, ctx: &mut Self::Context) {
-        self.end_turn(ctx);
-        if let Some(input) = change(&mut self.port) {
-            let now = self.clock.now();
-            self.step(ctx, now, input);
-            self.finish(ctx, now);
-        }
+        self.guarded(ctx, |host| host.finish(now));
     }
 }
 

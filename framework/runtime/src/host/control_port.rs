@@ -223,7 +223,7 @@ impl NodePort<Control> for ControlPort {
         Some(order(caller))
     }
 
-    fn look(&mut self, control: &Control) {
+    fn look(&mut self, _: Now, control: &Control) {
         if let Some(partitions) = control.reconfigurator().forgotten_partitions()
             && !std::mem::replace(&mut self.has_logged_rollback, true)
         {

@@ -13,22 +13,36 @@ pub type Answers = Vec<(u64, CommandResult)>;
 /// Where a client's answers go.
 pub type Sender = mpsc::UnboundedSender<Answers>;
 
+/// A list begins with room for at most this many answers.
+const ROOM_MAX: usize = 64;
+
 /// The answers of a turn.
 #[derive(Default)]
-pub struct Replies(Vec<(Sender, Answers)>);
+pub struct Replies {
+    lists: Vec<(Sender, Answers)>,
+    /// The length of the last turn's longest list. Clients tend to keep their depth, so lists seldom grow.
+    room: usize,
+}
 
 impl Replies {
     /// Buffers an answer until the end of the turn.
+    #[inline]
     pub fn keep(&mut self, sender: Sender, tag: u64, answer: CommandResult) {
-        match self.0.last_mut() {
-            Some((last, answers)) if last.same_channel(&sender) => answers.push((tag, answer)),
-            Some(_) | None => self.0.push((sender, vec![(tag, answer)])),
+        if self.lists.last().is_none_or(|(last, _)| !last.same_channel(&sender)) {
+            self.lists.push((sender, Vec::with_capacity(self.room.clamp(1, ROOM_MAX))));
         }
+        let (_, answers) = self.lists.last_mut().expect("there is a list for this sender");
+        answers.push((tag, answer));
     }
 
     /// Sends the buffered answers. The receivers may be gone.
+    #[inline]
     pub fn send(&mut self) {
-        for (sender, answers) in self.0.drain(..) {
+        let Some(longest) = self.lists.iter().map(|(_, answers)| answers.len()).max() else {
+            return;
+        };
+        self.room = longest;
+        for (sender, answers) in self.lists.drain(..) {
             drop(sender.send(answers));
         }
     }

@@ -4,7 +4,6 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use actix::Addr;
-use ahash::AHashMap;
 use bytes::Bytes;
 use futures::channel::oneshot;
 use peer_ring_core::actor::{Instant, Now, Outbox};
@@ -22,8 +21,10 @@ use peer_ring_storage::WriteQueue;
 use crate::config::tuning::Tuning;
 use crate::host::actor_host::{ActorHost, Inputs, NodePort};
 use crate::host::app_panics::AppPanics;
+use crate::host::callers::Callers;
 use crate::host::control_port::ControlHost;
 use crate::host::listeners::Listeners;
+use crate::host::peer_links::{PeerLinks, Urgency};
 use crate::host::read_cache::{ReadCache, ReadCacheSettings};
 use crate::host::replies::{self, Replies};
 use crate::host::routing::Routing;
@@ -86,9 +87,8 @@ fn time_left(waited: Duration, timeout: Duration) -> Option<Duration> {
 
 /// Links and callers of one shard.
 pub struct ShardPort {
-    /// The newest link to each peer on each lane, with its number.
-    links: AHashMap<(Seat, Lane), (u64, Outbound)>,
-    callers: AHashMap<CallerId, (Instant, Subject, ReplyTo)>,
+    links: PeerLinks,
+    callers: Callers<(Instant, Subject, ReplyTo)>,
     replies: Replies,
     cache: Option<ReadCache>,
     /// The number of commands rejected because they were queued too long.
@@ -111,7 +111,7 @@ pub struct ShardPort {
     /// The other end of messages within this node.
     home: Option<Home>,
     /// The inputs for shards of this node, collected until the end of the turn.
-    local: Vec<(u8, ShardIn)>,
+    local: Vec<(u8, Vec<ShardIn>)>,
     slow_after: Duration,
     /// One of so many commands is traced.
     trace_every: u64,
@@ -142,8 +142,8 @@ impl ShardPort {
         desk: Option<WriteQueue>,
     ) -> Self {
         Self {
-            links: AHashMap::new(),
-            callers: AHashMap::new(),
+            links: PeerLinks::default(),
+            callers: Callers::default(),
             replies: Replies::default(),
             cache: None,
             refused: 0,
@@ -196,24 +196,28 @@ impl ShardPort {
         number: u64,
         outbound: Outbound,
     ) -> Option<ShardIn> {
-        let before = self.links.insert((seat, lane), (number, outbound));
-        before.is_some().then_some(ShardIn::LinkLost { seat, lane })
+        self.links
+            .insert((seat, lane), number, outbound)
+            .then_some(ShardIn::LinkLost { seat, lane })
     }
 
     /// Stops sending over link `number`. Messages sent over a newer link are not affected.
     pub fn unlink(&mut self, seat: Seat, lane: Lane, number: u64) -> Option<ShardIn> {
-        let newest = self.links.get(&(seat, lane));
-        newest.is_some_and(|(newest, _)| *newest == number).then(|| {
-            self.links.remove(&(seat, lane));
-            ShardIn::LinkLost { seat, lane }
-        })
+        self.links.remove((seat, lane), number).then_some(ShardIn::LinkLost { seat, lane })
     }
 
-    fn send(&mut self, to: Seat, message: Message, echo: &mut Outbox<ShardIn>) {
+    /// Sends all messages at the end of their turn from now on.
+    pub(crate) fn stop(&mut self) -> Option<ShardIn> {
+        self.links.stop();
+        Some(ShardIn::Stopping)
+    }
+
+    #[inline(always)]
+    fn send(&mut self, to: Seat, message: Message, urgency: Urgency, echo: &mut Outbox<ShardIn>) {
         if let Some(Home { shards, routing, .. }) = self.home.as_ref().filter(|it| it.seat == to) {
             let count = u8::try_from(shards.len()).expect("at most 254 shards");
             if let ActorId::Shard(index) = actor_of(&message, routing.partitions(), count) {
-                return self.local.push((index, ShardIn::Peer { from: to, message }));
+                return self.hand_over(index, ShardIn::Peer { from: to, message });
             }
         }
         let request = match &message.body {
@@ -226,16 +230,24 @@ impl ShardPort {
             | Body::Ring(_)
             | Body::Paxos(_) => None,
         };
-        let link = self.links.get(&(to, message.lane()));
-        let is_sent = link.is_some_and(|(_, outbound)| outbound.send(message));
+        let is_sent = self.links.queue(to, message, urgency);
         if let Some(id) = request.filter(|_| !is_sent) {
             echo.push(ShardIn::Undelivered { to, id, may_have_arrived: false });
+        }
+    }
+
+    /// Keeps an input for a shard of this node until the end of the turn.
+    fn hand_over(&mut self, to: u8, input: ShardIn) {
+        match self.local.iter_mut().find(|(index, _)| *index == to) {
+            Some((_, inputs)) => inputs.push(input),
+            None => self.local.push((to, vec![input])),
         }
     }
 }
 
 impl ShardPort {
     /// Admits a command with the rest of its timeout, or rejects it.
+    #[inline]
     fn admit_command(
         &mut self,
         now: Now,
@@ -276,6 +288,7 @@ impl ShardPort {
         }
     }
 
+    #[inline]
     fn answer(&mut self, reply: ReplyTo, answer: CommandResult, hints: u8) {
         match reply {
             ReplyTo::Once(sender) => drop(sender.send((answer, hints))),
@@ -359,11 +372,11 @@ impl NodePort<Shard> for ShardPort {
 
     const NAME: &'static str = "shard";
 
+    #[inline]
     fn perform(&mut self, now: Now, order: ShardOut, echo: &mut Outbox<ShardIn>) {
         match order {
-            ShardOut::Send { to, message } | ShardOut::SendSoon { to, message } => {
-                self.send(to, message, echo)
-            }
+            ShardOut::Send { to, message } => self.send(to, message, Urgency::Now, echo),
+            ShardOut::SendSoon { to, message } => self.send(to, message, Urgency::Soon, echo),
             ShardOut::Report(report) => self.tell(report),
             ShardOut::AppPanicked(panic) => self.panics.tell(now, &panic),
             ShardOut::RolledBack(partition) => self.log_rollback(now.tick, partition),
@@ -373,7 +386,7 @@ impl NodePort<Shard> for ShardPort {
             }
             ShardOut::Persist(order) => self.keep(order),
             ShardOut::Load(load) => self.loads.push(load),
-            ShardOut::Parcel { to, parcel } => self.local.push((to, ShardIn::Parcel(parcel))),
+            ShardOut::Parcel { to, parcel } => self.hand_over(to, ShardIn::Parcel(parcel)),
             ShardOut::Reply { caller, result, hints } => {
                 if let Some(cache) = &mut self.cache {
                     cache.end(now.tick, caller, result.as_ref().ok());
@@ -397,6 +410,7 @@ impl NodePort<Shard> for ShardPort {
         }
     }
 
+    #[inline]
     fn admit(&mut self, now: Now, waited: Duration, call: ShardCall) -> Option<ShardIn> {
         match call {
             ShardCall::Ask(asked) => self.admit_command(now, waited, asked),
@@ -427,7 +441,7 @@ impl NodePort<Shard> for ShardPort {
         self.tap().into_iter().for_each(|tap| tap.see_outputs(now, shard, orders));
     }
 
-    fn look(&mut self, shard: &Shard) {
+    fn look(&mut self, now: Now, shard: &Shard) {
         if let Some(desk) = &self.desk {
             match (self.order.take(), shard.awaits_disk()) {
                 (Some(order), false) if order.is_synced => {
@@ -445,15 +459,20 @@ impl NodePort<Shard> for ShardPort {
             self.loads.drain(..).for_each(|load| desk.load(self.index, load));
         }
         // Parcels follow the order too: their receivers write the same keys.
-        for (to, input) in self.local.drain(..) {
+        for (to, inputs) in self.local.drain(..) {
             if let Some(home) = &self.home {
-                home.shards[usize::from(to)].do_send(Inputs(vec![input]));
+                home.shards[usize::from(to)].do_send(Inputs(inputs));
             }
         }
         if let Some(progress) = self.progress.take() {
             self.all_shards.show(self.index, progress, shard.owned());
         }
         self.replies.send();
+        self.links.end_turn(now.tick);
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        self.links.deadline()
     }
 
     fn report(&self, shard: &Shard) -> ShardStats {
@@ -468,6 +487,7 @@ impl NodePort<Shard> for ShardPort {
         }
     }
 
+    #[inline]
     fn kind(input: &ShardIn) -> &'static str {
         match input {
             ShardIn::View(_) => "a new view",

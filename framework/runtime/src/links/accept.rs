@@ -1,7 +1,7 @@
 //! Accepting: takes the connections of peers, plain or gRPC, and answers their hellos.
 
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures::{Stream, StreamExt, stream};
@@ -23,6 +23,7 @@ use crate::links::carrier::STREAM_WINDOW_BYTES;
 use crate::links::grpc::{CONNECTION_WINDOW_BYTES, HTTP2_FRAME_BYTES_MAX};
 use crate::links::outbound::spoken;
 use crate::links::read::{LinkEnd, pump};
+use crate::links::shared_task::SharedTask;
 use crate::links::table::MadeBy;
 use crate::links::transport::ErasedTransport;
 use crate::links::{Inbound, LinkCarrier, Links, Outbound, plain};
@@ -90,7 +91,7 @@ async fn sort(
     }
     let greeting = plain::Connection::greet(stream, settings, links.0.limits.frame_bytes_max);
     let connection = timeout_at(deadline, greeting).await.ok()?.ok()?;
-    let acceptor = Acceptor { links, carrier };
+    let acceptor = Acceptor { links, carrier, writer: connection.writer() };
     connection.serve(|inbound| async move { acceptor.admit(&from, inbound).await });
     None
 }
@@ -140,7 +141,7 @@ async fn serve(
     let limits = &links.0.limits;
     let frame_bytes_max = limits.frame_bytes_max;
     let keepalive = links.0.settings.keepalive;
-    let service = PeerServer::new(Acceptor { links, carrier: LinkCarrier::Grpc })
+    let service = PeerServer::new(Acceptor::of_grpc(links))
         .max_decoding_message_size(frame_bytes_max)
         .max_encoding_message_size(frame_bytes_max);
     let server = Server::builder()
@@ -163,6 +164,8 @@ async fn serve(
 struct Acceptor {
     links: Links,
     carrier: LinkCarrier,
+    /// The task that writes a plain connection.
+    writer: Weak<SharedTask>,
 }
 
 #[tonic::async_trait]
@@ -185,11 +188,15 @@ impl Links {
     /// # Errors
     /// The status describes what was wrong with the first frame.
     pub async fn accept(&self, from: &str, inbound: Inbound) -> Result<Inbound, Status> {
-        Acceptor { links: self.clone(), carrier: LinkCarrier::Grpc }.admit(from, inbound).await
+        Acceptor::of_grpc(self.clone()).admit(from, inbound).await
     }
 }
 
 impl Acceptor {
+    fn of_grpc(links: Links) -> Self {
+        Self { links, carrier: LinkCarrier::Grpc, writer: Weak::new() }
+    }
+
     async fn admit(&self, from: &str, mut inbound: Inbound) -> Result<Inbound, Status> {
         let hello = match self.first_word(&mut inbound).await {
             Ok(hello) => hello,
@@ -243,7 +250,7 @@ impl Acceptor {
         peer: PeerIdentity,
         lane: Lane,
         accepted: &Agreement,
-        mut inbound: Inbound,
+        inbound: Inbound,
     ) -> Inbound {
         let links = self.links.clone();
         let shared = &links.0;
@@ -259,12 +266,12 @@ impl Acceptor {
             let end = tokio::select! {
                 biased;
                 () = stopped => LinkEnd::Stopping,
-                end = pump(&links, peer.name.seat(), version, &mut inbound) => end,
+                end = pump(&links, peer.name.seat(), version, inbound) => end,
             };
             outbound.close();
             links.down(&peer.name, lane, number, &end);
         });
-        frames.map(Ok).boxed()
+        frames.written_by(self.writer.clone()).map(Ok).boxed()
     }
 }
 

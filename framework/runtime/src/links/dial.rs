@@ -183,11 +183,11 @@ impl Links {
 
 /// Runs a link until it breaks or the future is dropped.
 pub(super) async fn run(links: &Links, peer: &NodeName, lane: Lane, made: WelcomedStream) {
-    let WelcomedStream { welcome, outbound, mut inbound, carrier } = made;
+    let WelcomedStream { welcome, outbound, inbound, carrier } = made;
     let number = links.up(&welcome.identity, lane, (MadeBy::Us, carrier), &outbound);
     let version = outbound.version();
     let mut link = LinkGuard { links, peer, lane, number, outbound, end: LinkEnd::GivenUp };
-    link.end = pump(links, peer.seat(), version, &mut inbound).await;
+    link.end = pump(links, peer.seat(), version, inbound).await;
 }
 
 /// An established link, taken down on drop.

@@ -12,7 +12,7 @@
 //! wait long behind chunks. An end with nothing to send sends a credit now and then, as a heartbeat, even while it does not
 //! read. An end that hears nothing for twice its keepalive drops the connection.
 //!
-//! The task that takes the frames reads the socket itself, and a second task writes. A third has the timers, so that no
+//! The task that takes the frames reads the socket itself, and a second task writes, unless a sender does that in its place. A third has the timers, so that no
 //! frame pays for one.
 
 mod flow;
@@ -20,7 +20,7 @@ mod reader;
 mod writer;
 
 use std::io::{self, ErrorKind};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures::future::{BoxFuture, join, ready};
@@ -33,6 +33,7 @@ use tokio::time::{sleep, timeout};
 use tonic::Status;
 
 use crate::config::LinkSettings;
+use crate::links::shared_task::SharedTask;
 use crate::links::{Frames, Inbound, LinkCarrier, PeerConnection};
 use flow::Flow;
 use reader::Reader;
@@ -56,6 +57,7 @@ pub(super) struct Connection<S> {
     stream: S,
     frame_bytes_max: usize,
     timers: Timers,
+    writer: Arc<SharedTask>,
 }
 
 #[derive(Clone, Copy)]
@@ -91,7 +93,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> Connection<S> {
             silence_max: settings.keepalive.saturating_mul(2),
             linger: settings.connect_timeout,
         };
-        Ok(Self { stream, frame_bytes_max, timers })
+        Ok(Self { stream, frame_bytes_max, timers, writer: Arc::default() })
+    }
+
+    /// The task that will send the frames.
+    pub fn writer(&self) -> Weak<SharedTask> {
+        Arc::downgrade(&self.writer)
     }
 
     /// Gives the incoming frames to `admit`, and sends the frames that it returns.
@@ -110,7 +117,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> Connection<S> {
         let ((from_peer, to_peer), flow) = (tokio::io::split(self.stream), Arc::<Flow>::default());
         let (reader, unread) = Reader::new(from_peer, Arc::clone(&flow), self.frame_bytes_max);
         let (outgoing, result) = connect(reader.boxed());
-        let writer = tokio::spawn(writer::write(to_peer, Arc::clone(&flow), outgoing));
+        let writer = self
+            .writer
+            .spawn(writer::write(to_peer, Arc::clone(&flow), outgoing).map(drop).boxed());
         tokio::spawn(supervise(flow, self.timers, unread, writer));
         result
     }
@@ -118,6 +127,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> Connection<S> {
 
 impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> PeerConnection for Connection<S> {
     fn open(self: Box<Self>, frames: Frames) -> BoxFuture<'static, Result<Inbound, Status>> {
+        let frames = frames.written_by(self.writer());
         let inbound = self.run(|inbound| {
             let inbound = frames.end().tied_to(inbound);
             (frames.map(Ok), inbound)
@@ -135,7 +145,7 @@ async fn supervise<S: AsyncRead>(
     flow: Arc<Flow>,
     Timers { tick, silence_max, linger }: Timers,
     mut unread: oneshot::Receiver<ReadHalf<S>>,
-    mut writer: JoinHandle<io::Result<()>>,
+    mut writer: JoinHandle<()>,
 ) {
     // Ticks are counted, so that a pause of this node is not taken for the peer's silence.
     let silence = async {

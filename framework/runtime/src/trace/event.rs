@@ -9,7 +9,7 @@ use peer_ring_core::peer::{Body, Message, Refusal, Request, Response};
 use serde::{Deserialize, Serialize};
 
 /// The name of the service whose casts these are.
-pub(super) const SERVICE: &str = "peer-ring.trace";
+pub(crate) const SERVICE: &str = "peer-ring.trace";
 
 /// A trace: the seat that collects it, and its number there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

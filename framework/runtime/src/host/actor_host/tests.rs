@@ -1,7 +1,11 @@
 use std::cell::RefCell;
 use std::rc::Rc;
+use std::task::{self, Poll};
 
 use actix::{Actor as _, Addr};
+use futures::StreamExt;
+use futures::channel::{mpsc, oneshot};
+use futures::stream::{self, Stream};
 
 use super::*;
 
@@ -50,7 +54,7 @@ impl NodePort<Gatherer> for () {
         Some(Duration::ZERO)
     }
 
-    fn look(&mut self, _: &Gatherer) {}
+    fn look(&mut self, _: Now, _: &Gatherer) {}
 
     fn report(&self, actor: &Gatherer) -> usize {
         actor.gathered
@@ -58,6 +62,22 @@ impl NodePort<Gatherer> for () {
 
     fn kind(_: &Duration) -> &'static str {
         "work"
+    }
+}
+
+/// A feed of a stream's items, one at a time.
+struct Items<S>(S);
+
+impl<S: Stream<Item = Duration> + Unpin + Send> Feed<Duration> for Items<S> {
+    fn poll_inputs(
+        &mut self,
+        context: &mut task::Context<'_>,
+        inputs: &mut Vec<Duration>,
+    ) -> Poll<FeedState> {
+        self.0.poll_next_unpin(context).map(|item| {
+            inputs.extend(item);
+            item.map_or(FeedState::Ended, |_| FeedState::HasMore)
+        })
     }
 }
 
@@ -96,4 +116,86 @@ async fn who_inspects_an_actor_finds_nothing_put_off() {
     host.do_send(Inputs(vec![Duration::ZERO]));
     host.do_send(Inspect(sender));
     assert_eq!(report.await, Ok(0));
+}
+
+#[actix_rt::test]
+async fn a_feed_wakes_its_host_and_shares_a_turn_with_the_mailbox() {
+    tokio::time::pause();
+    let ((host, turns), (sender, items)) = (start(), mpsc::unbounded());
+    host.do_send(Attach(Box::new(Items(items))));
+    first_turns(&turns).await;
+    sender.unbounded_send(Duration::ZERO).unwrap();
+    assert_eq!(first_turns(&turns).await, [1]);
+    host.do_send(Inputs(vec![Duration::ZERO]));
+    sender.unbounded_send(Duration::ZERO).unwrap();
+    assert_eq!(first_turns(&turns).await, [2]);
+}
+
+#[actix_rt::test]
+async fn a_feed_without_end_starves_neither_the_mailbox_nor_other_tasks() {
+    let ((host, turns), (sender, report)) = (start(), oneshot::channel());
+    host.do_send(Attach(Box::new(Items(stream::repeat(Duration::from_millis(1))))));
+    first_turns(&turns).await;
+    host.do_send(Inspect(sender));
+    assert_eq!(report.await, Ok(0));
+}
+
+#[actix_rt::test]
+async fn a_full_mailbox_does_not_starve_a_feed() {
+    let ((host, turns), (sender, items)) = (start(), mpsc::unbounded());
+    host.do_send(Attach(Box::new(Items(items.take(0)))));
+    (0..100).for_each(|_| host.do_send(Inputs(vec![Duration::from_millis(1)])));
+    assert!(first_turns(&turns).await.iter().sum::<usize>() < 100);
+    assert!(sender.is_closed(), "the feed was read to its end");
+}
+
+#[actix_rt::test]
+async fn a_feed_that_panics_ends_alone() {
+    let (host, turns) = start();
+    host.do_send(Attach(Box::new(Items(stream::repeat_with(|| panic!("on purpose"))))));
+    first_turns(&turns).await;
+    host.do_send(Inputs(vec![Duration::ZERO]));
+    assert_eq!(first_turns(&turns).await, [1]);
+}
+
+/// A port that wants a second look some time after its first, and says when it has had it.
+struct Lingerer(Option<Instant>, Option<oneshot::Sender<()>>);
+
+impl NodePort<Gatherer> for Lingerer {
+    type Call = ();
+    type Report = ();
+
+    const NAME: &'static str = "lingerer";
+
+    fn perform(&mut self, _: Now, (): (), _: &mut Outbox<Duration>) {}
+
+    fn admit(&mut self, _: Now, _: Duration, (): ()) -> Option<Duration> {
+        None
+    }
+
+    fn look(&mut self, now: Now, _: &Gatherer) {
+        if *self.0.get_or_insert(now.tick + Duration::from_millis(2)) <= now.tick {
+            self.0 = None;
+            self.1.take().unwrap().send(()).unwrap();
+        }
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        self.0
+    }
+
+    fn report(&self, _: &Gatherer) {}
+
+    fn kind(_: &Duration) -> &'static str {
+        "work"
+    }
+}
+
+#[actix_rt::test]
+async fn a_port_looks_again_at_its_deadline() {
+    let (actor, (sender, looked)) =
+        (Gatherer { gathered: 0, turns: Turns::default() }, oneshot::channel());
+    let port = Lingerer(None, Some(sender));
+    let _host = ActorHost::new(actor, port, NodeClock::start(), Stopper::new(), 1).start();
+    assert_eq!(tokio::time::timeout(peer_ring_testkit::PATIENCE, looked).await, Ok(Ok(())));
 }
