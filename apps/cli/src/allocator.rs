@@ -3,14 +3,16 @@
 //! mimalloc returns memory only while threads allocate. So a node that has collected its tombstones
 //! and is idle would keep all of it.
 
+use std::alloc::{GlobalAlloc, Layout};
 use std::ffi::c_long;
 use std::time::Duration;
 
+use mimalloc::MiMalloc;
 use peer_ring_kv::Kv;
 use peer_ring_server::AppHandle;
 
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: Allocator = Allocator;
 
 const RETURN_EVERY: Duration = Duration::from_secs(3);
 
@@ -44,8 +46,65 @@ pub fn return_memory(node: AppHandle<Kv>) {
     }
 }
 
+/// mimalloc, by its plain functions where those suffice. [`MiMalloc`] always calls the aligned ones, which take twice as long.
+struct Allocator;
+
+/// Every block of mimalloc is aligned to a word. Larger blocks promise more, but few types need it.
+const PLAIN_ALIGN_MAX: usize = size_of::<usize>();
+
+// SAFETY: each block has the size and the alignment of its layout, and mimalloc frees or resizes a block of either kind.
+#[allow(unsafe_code, reason = "an allocator cannot be written without it")]
+unsafe impl GlobalAlloc for Allocator {
+    #[inline]
+    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        match layout.align() {
+            ..=PLAIN_ALIGN_MAX => unsafe { libmimalloc_sys::mi_malloc(layout.size()).cast() },
+            _ => unsafe { MiMalloc.alloc(layout) },
+        }
+    }
+
+    #[inline]
+    unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
+        match layout.align() {
+            ..=PLAIN_ALIGN_MAX => unsafe { libmimalloc_sys::mi_zalloc(layout.size()).cast() },
+            _ => unsafe { MiMalloc.alloc_zeroed(layout) },
+        }
+    }
+
+    #[inline]
+    unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
+        match layout.align() {
+            ..=PLAIN_ALIGN_MAX => unsafe { libmimalloc_sys::mi_realloc(block.cast(), size).cast() },
+            _ => unsafe { MiMalloc.realloc(block, layout, size) },
+        }
+    }
+
+    #[inline]
+    unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
+        unsafe { MiMalloc.dealloc(block, layout) }
+    }
+}
+
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn a_block_stays_aligned_while_it_grows() {
+        #[derive(Clone, Default)]
+        #[repr(align(64))]
+        struct Line(#[allow(dead_code, reason = "it gives the type a size")] u8);
+        fn grow<T: Clone + Default>() {
+            let mut items = vec![T::default()];
+            for _ in 0..200 {
+                items.reserve_exact(1);
+                items.push(T::default());
+                assert!(items.as_ptr().is_aligned());
+            }
+        }
+        grow::<u64>();
+        grow::<u128>();
+        grow::<Line>();
+    }
+
     #[test]
     fn the_option_is_the_one_whose_default_is_a_second() {
         // SAFETY: the function takes no pointer, and no test sets an option.
