@@ -161,15 +161,43 @@ impl Default for Partitions {
 }
 
 fn hash_tag(bytes: &[u8]) -> Option<&[u8]> {
+    if !has_open_brace(bytes) {
+        return None;
+    }
     let open = bytes.iter().position(|&b| b == b'{')?;
     let inside = &bytes[open + 1..];
     let close = inside.iter().position(|&b| b == b'}')?;
     (close > 0).then(|| &inside[..close])
 }
 
+/// Most keys have none, so it looks at eight bytes at a time.
+fn has_open_brace(bytes: &[u8]) -> bool {
+    const ONES: u64 = u64::from_ne_bytes([1; 8]);
+    let is_in = |word: &[u8; 8]| {
+        let others = u64::from_ne_bytes(*word) ^ (ONES * u64::from(b'{'));
+        others.wrapping_sub(ONES) & !others & (ONES << 7) != 0
+    };
+    match bytes.last_chunk() {
+        Some(last) => is_in(last) || bytes.as_chunks().0.iter().any(is_in),
+        None => bytes.contains(&b'{'),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_brace_is_found_at_any_place_among_any_bytes() {
+        for (length, other) in (0..26).flat_map(|it| (0..=u8::MAX).map(move |byte| (it, byte))) {
+            assert_eq!(has_open_brace(&vec![other; length]), length > 0 && other == b'{');
+            for at in 0..length {
+                let mut key = vec![other; length];
+                key[at] = b'{';
+                assert!(has_open_brace(&key));
+            }
+        }
+    }
 
     #[test]
     fn keys_with_one_tag_share_a_position() {

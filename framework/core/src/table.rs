@@ -19,7 +19,7 @@ use slots::SlotIndex;
 pub use slots::{SLOTS, slot};
 
 use crate::actor::Wall;
-use crate::record::{Freshness, RecordRef};
+use crate::record::{Freshness, RecordRef, Version};
 use crate::table::groups::Groups;
 use crate::table::memory::{MemoryTable, Packed, PartedTable};
 use crate::table::tree::{Branch, HashTree};
@@ -37,6 +37,14 @@ pub trait Table: Send {
 
     /// As [`Table::get`], and counts as a use of the value: unused ones are evicted first.
     fn read(&self, key: &[u8]) -> Option<HeldRecord<'_>>;
+
+    /// Whether every record is known to have an earlier epoch than `version`, or the same and an earlier stamp. A write
+    /// at that version need not look up what it replaces.
+    #[doc(hidden)]
+    fn is_all_before(&self, version: Version) -> bool {
+        let _ = version;
+        false
+    }
 
     /// Whether `key` was [read](Table::read) since the last call for it.
     fn take_read_mark(&mut self, key: &[u8]) -> bool;

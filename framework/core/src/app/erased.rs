@@ -442,7 +442,10 @@ impl Apps {
     pub fn announced<'w>(&self, writes: &'w [Entry]) -> impl Iterator<Item = (AppId, &'w [Entry])> {
         self.each.iter().filter_map(move |(id, app)| {
             let (id_bytes, prefix) = (id.0.to_be_bytes(), app.announced()?);
-            let is_before = |it: &Entry| it.key.iter().lt(id_bytes.iter().chain(prefix));
+            let is_before = |it: &Entry| match it.key.strip_prefix(&id_bytes) {
+                Some(key) => key < prefix,
+                None => it.key[..] < id_bytes[..],
+            };
             let rest = &writes[writes.partition_point(is_before)..];
             let has_prefix = |it: &Entry| {
                 it.key.strip_prefix(&id_bytes).is_some_and(|key| key.starts_with(prefix))

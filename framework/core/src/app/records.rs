@@ -14,7 +14,7 @@ use std::cell::{Cell, RefCell};
 use std::ops::RangeInclusive;
 use std::panic::resume_unwind;
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{Bytes, BytesMut};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -523,7 +523,7 @@ impl Records<'_> {
             return self.amend(key, value, expires, by);
         }
         let key = table_key(self.app, key);
-        let held = self.table.get(&key).map_or(Version::NONE, |r| r.freshness.version);
+        let held = self.rival_of_write(&key);
         let fence = self.marks.fence.version();
         let version = match self.grant {
             Grant::Read => return self.overstep(),
@@ -545,6 +545,17 @@ impl Records<'_> {
         };
         let freshness = Freshness { version, touched: Stamp::ZERO, expires: expiry(expires) };
         self.gather(Entry { key, record: Record { freshness, value } }, version.stamp);
+    }
+
+    /// The version under a table key. It may be given as none if this command's version is clearly later.
+    fn rival_of_write(&self, key: &[u8]) -> Version {
+        if let Grant::Write(by) | Grant::WriteBehind(by) | Grant::ExecuteAndReplicate(by) =
+            self.grant
+            && self.table.is_all_before(by)
+        {
+            return Version::NONE;
+        }
+        self.table.get(key).map_or(Version::NONE, |held| held.freshness.version)
     }
 
     fn gather(&mut self, entry: Entry, stamp: Stamp) {
@@ -570,10 +581,10 @@ impl Records<'_> {
 /// Converts an app's key to its key in the partition's table.
 #[must_use]
 pub fn table_key(app: AppId, key: &[u8]) -> Bytes {
-    let mut whole = BytesMut::with_capacity(4 + key.len());
-    whole.put_u32(app.0);
-    whole.put_slice(key);
-    whole.freeze()
+    let mut whole = Vec::with_capacity(size_of::<AppId>() + key.len());
+    whole.extend_from_slice(&app.0.to_be_bytes());
+    whole.extend_from_slice(key);
+    whole.into_boxed_slice().into()
 }
 
 /// Encodes an expiry for a record; zero means never.

@@ -23,7 +23,9 @@ pub use parted::PartedTable;
 pub(crate) use parted::{Grid, Latest, Part};
 
 use crate::actor::Wall;
-use crate::record::{Freshness, RecordRef};
+use crate::hlc::Stamp;
+use crate::id::Epoch;
+use crate::record::{Freshness, RecordRef, Version};
 use crate::short::ShortBytes;
 use crate::table::groups::{Groups, Meter};
 use crate::table::memory::block::{Block, NEVER, Tag, expiry_of};
@@ -43,6 +45,8 @@ pub struct MemoryTable {
     hand: usize,
     /// No value expires before this.
     first_expiry: Wall,
+    /// No record has a later version.
+    latest: (Epoch, Stamp),
     /// The block at which a sweep goes on.
     swept: usize,
     indexes: Indexes,
@@ -63,6 +67,7 @@ impl MemoryTable {
             tree,
             hand: 0,
             first_expiry: NEVER,
+            latest: Default::default(),
             swept: 0,
             indexes,
             meter,
@@ -83,7 +88,7 @@ impl MemoryTable {
             let path = path_of(key);
             count(&mut table.stats, key, record, 1);
             table.tree.toggle(path, record.freshness);
-            table.first_expiry = table.first_expiry.min(expiry_of(record));
+            table.widen_bounds(record);
             if table.blocks[table.bounds.len()].is_full() {
                 table.bounds.push(key.into());
                 table.blocks.push(Block::default());
@@ -131,12 +136,20 @@ impl MemoryTable {
         self.tree.toggle(path, record.freshness);
     }
 
+    /// Keeps `first_expiry` and `latest` true of a record that is added.
+    #[inline]
+    fn widen_bounds(&mut self, record: HeldRecord<'_>) {
+        let Version { epoch, stamp, .. } = record.freshness.version;
+        self.first_expiry = self.first_expiry.min(expiry_of(record));
+        self.latest = self.latest.max((epoch, stamp));
+    }
+
     /// Adds a record of another table, under a key that is not there.
     fn adopt(&mut self, packed: Packed) {
         let (key, record) = (packed.key(), packed.record());
         let path = path_of(key);
         self.count((key, path), record, 1);
-        self.first_expiry = self.first_expiry.min(expiry_of(record));
+        self.widen_bounds(record);
         self.insert(self.block_of(key), Tag::of_path(path), packed);
     }
 
@@ -206,6 +219,10 @@ impl Table for MemoryTable {
         Some(block.read(block.find(Tag::of(key), key)?))
     }
 
+    fn is_all_before(&self, version: Version) -> bool {
+        self.latest < (version.epoch, version.stamp)
+    }
+
     fn take_read_mark(&mut self, key: &[u8]) -> bool {
         let block = &self.blocks[self.block_of(key)];
         block.find(Tag::of(key), key).is_some_and(|at| block.take_read_mark(at))
@@ -265,7 +282,7 @@ impl Table for MemoryTable {
             self.insert(at, tag, Packed::new(key, record));
         }
         self.count((key, path), record.into(), 1);
-        self.first_expiry = self.first_expiry.min(expiry_of(record.into()));
+        self.widen_bounds(record.into());
         let has_value = record.value.is_some();
         if has_value != had_value {
             self.indexes.note(key, has_value);
@@ -351,8 +368,10 @@ fn visit_all<'t>(mut records: impl Iterator<Item = &'t Packed>, visit: &mut Visi
     let _ = records.try_for_each(|held| visit(held.key(), held.record()));
 }
 
+// Inlined, the sign and the kind of value are constants.
+#[inline(always)]
 fn count(stats: &mut TableStats, key: &[u8], record: HeldRecord<'_>, by: i64) {
-    let signed = |bytes| i64::try_from(bytes).expect("records are bounded at the door") * by;
+    let signed = |bytes: usize| (bytes as u64).cast_signed() * by;
     stats.bytes = stats.bytes.wrapping_add_signed(signed(key.len() + record.value_bytes()));
     stats.cached_bytes = stats.cached_bytes.wrapping_add_signed(signed(record.cached_bytes()));
     let evicted = record.value_bytes() - record.cached_bytes();

@@ -230,14 +230,25 @@ impl Block {
     }
 
     /// The index of the record under `key`.
+    #[inline]
     pub fn find(&self, tag: Tag, key: &[u8]) -> Option<usize> {
-        // Without an early exit, the compiler compares eight tags at once.
-        let has_tag = |tags: &[Tag; 8]| tags.iter().fold(false, |has, it| has | (*it == tag));
-        let is_it = |at: &usize| {
-            self.tags[*at] == tag && self.records.get(*at).is_some_and(|held| held.key() == key)
-        };
-        let mut runs = self.tags.as_chunks().0.iter().zip((0..self.records.len()).step_by(8));
-        runs.find_map(|(tags, first)| has_tag(tags).then(|| (first..first + 8).find(is_it))?)
+        const ONES: u64 = 0x0001_0001_0001_0001;
+        let (wanted, mut first) = (ONES * u64::from(tag.0), 0);
+        // Four tags are compared as one number. That may mark a wrong one too, but misses none.
+        for [a, b, c, d] in &self.tags.as_chunks().0[..self.records.len().div_ceil(4)] {
+            let lane = |tag: &Tag, at: u32| u64::from(tag.0) << (u16::BITS * at);
+            let others = (lane(a, 0) | lane(b, 1) | lane(c, 2) | lane(d, 3)) ^ wanted;
+            let mut marks = others.wrapping_sub(ONES) & !others & (ONES << 15);
+            while marks != 0 {
+                let at = first + (marks.trailing_zeros() / u16::BITS) as usize;
+                if self.records.get(at).is_some_and(|held| held.key() == key) {
+                    return Some(at);
+                }
+                marks &= marks - 1;
+            }
+            first += 4;
+        }
+        None
     }
 }
 

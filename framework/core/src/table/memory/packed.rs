@@ -24,7 +24,9 @@ impl Packed {
     pub(super) fn new(key: &[u8], record: RecordRef<'_>) -> Self {
         // Written in one pass: zeroing the buffer first would double the time for a large value.
         let mut packed = Vec::with_capacity(packed_bytes(key, record));
-        lay_down(key, record, |bytes| packed.extend_from_slice(bytes));
+        lay_down_head(key, record, |bytes| packed.extend_from_slice(bytes));
+        packed.extend_from_slice(key);
+        packed.extend_from_slice(record.value.unwrap_or_default());
         Self(packed.into_boxed_slice())
     }
 
@@ -49,17 +51,18 @@ impl Packed {
 
     /// The record.
     #[must_use]
+    #[inline]
     pub fn record(&self) -> HeldRecord<'_> {
-        let number = |at: usize| {
-            let bytes = self.0[at..at + 8].try_into().expect("eight bytes");
-            u64::from_le_bytes(bytes)
+        let number = |bytes: &[u8], at: usize| {
+            u64::from_le_bytes(bytes[at..at + 8].try_into().expect("eight bytes"))
         };
-        let epoch = self.0[5..9].try_into().expect("four bytes");
-        let epoch = Epoch(u32::from_le_bytes(epoch).into());
-        let version = Version { epoch, stamp: Stamp(number(9)), node: NodeId(number(17)) };
-        let (touched, expires) = match self.0[0] & HAS_EXPIRY {
+        let head = &self.0[..SHORT_HEAD_BYTES];
+        let epoch = Epoch(u32::from_le_bytes(head[5..9].try_into().expect("four bytes")).into());
+        let (stamp, node) = (Stamp(number(head, 9)), NodeId(number(head, 17)));
+        let version = Version { epoch, stamp, node };
+        let (touched, expires) = match head[0] & HAS_EXPIRY {
             0 => (Stamp::ZERO, 0),
-            _ => (Stamp(number(25)), number(33)),
+            _ => (Stamp(number(&self.0, 25)), number(&self.0, 33)),
         };
         let value_at = self.head_bytes() + self.key_bytes();
         let value = (self.0[0] & IS_TOMBSTONE == 0).then(|| {
@@ -72,13 +75,19 @@ impl Packed {
         HeldRecord { freshness: Freshness { version, touched, expires }, value }
     }
 
-    /// Replaces the record, in place if the length is unchanged.
+    /// Replaces the record, which is that of `key`. It stays in place if its layout is unchanged.
+    #[inline]
     pub(super) fn replace(&mut self, key: &[u8], record: RecordRef<'_>) {
-        if self.0.len() == packed_bytes(key, record) {
-            self.fill(key, record);
-        } else {
+        let has_same_head = has_expiry(record) == (self.0[0] & HAS_EXPIRY != 0);
+        if !has_same_head || self.0.len() != packed_bytes(key, record) {
             *self = Self::new(key, record);
+            return;
         }
+        let (mut head, rest) = self.0.split_at_mut(head_bytes(record));
+        lay_down_head(key, record, |bytes| {
+            head.split_off_mut(..bytes.len()).expect("the head fits").copy_from_slice(bytes);
+        });
+        rest[key.len()..].copy_from_slice(record.value.unwrap_or_default());
     }
 
     /// Drops the value, which must be in memory. Returns its length.
@@ -91,15 +100,6 @@ impl Packed {
         bytes
     }
 
-    fn fill(&mut self, key: &[u8], record: RecordRef<'_>) {
-        let mut rest = &mut self.0[..];
-        lay_down(key, record, |bytes| {
-            let (place, after) = std::mem::take(&mut rest).split_at_mut(bytes.len());
-            place.copy_from_slice(bytes);
-            rest = after;
-        });
-    }
-
     fn head_bytes(&self) -> usize {
         if self.0[0] & HAS_EXPIRY == 0 { SHORT_HEAD_BYTES } else { LONG_HEAD_BYTES }
     }
@@ -110,8 +110,9 @@ impl Packed {
     }
 }
 
-/// Writes the parts of a packed record, in order.
-fn lay_down(key: &[u8], record: RecordRef<'_>, mut write: impl FnMut(&[u8])) {
+/// Writes the parts of a packed record's head, in order.
+#[inline]
+fn lay_down_head(key: &[u8], record: RecordRef<'_>, mut write: impl FnMut(&[u8])) {
     let Freshness { version, touched, expires } = record.freshness;
     let tombstone = if record.value.is_none() { IS_TOMBSTONE } else { 0 };
     let key_bytes = u32::try_from(key.len()).expect("keys are bounded at the door");
@@ -124,13 +125,14 @@ fn lay_down(key: &[u8], record: RecordRef<'_>, mut write: impl FnMut(&[u8])) {
         write(&touched.0.to_le_bytes());
         write(&expires.to_le_bytes());
     }
-    write(key);
-    write(record.value.unwrap_or_default());
 }
 
 fn packed_bytes(key: &[u8], record: RecordRef<'_>) -> usize {
-    let head_bytes = if has_expiry(record) { LONG_HEAD_BYTES } else { SHORT_HEAD_BYTES };
-    head_bytes + key.len() + record.value.map_or(0, <[u8]>::len)
+    head_bytes(record) + key.len() + record.value.map_or(0, <[u8]>::len)
+}
+
+fn head_bytes(record: RecordRef<'_>) -> usize {
+    if has_expiry(record) { LONG_HEAD_BYTES } else { SHORT_HEAD_BYTES }
 }
 
 fn has_expiry(record: RecordRef<'_>) -> bool {

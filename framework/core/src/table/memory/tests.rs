@@ -89,6 +89,27 @@ fn the_count_follows_every_replacement() {
 }
 
 #[test]
+fn only_a_version_after_those_of_all_records_spares_the_look_up() {
+    let version =
+        |epoch, stamp| Version { epoch: Epoch(epoch), stamp: Stamp(stamp), ..Version::NONE };
+    let mut table = MemoryTable::new();
+    for (key, version) in [(b"a", version(2, 5)), (b"b", version(1, 9))] {
+        let freshness = Freshness { version, ..Freshness::NONE };
+        table.put(key, RecordRef { freshness, value: None });
+    }
+    let spares = |table: &MemoryTable| {
+        [version(1, 10), version(2, 5), version(2, 6), version(3, 0)]
+            .map(|it| table.is_all_before(it))
+    };
+    assert_eq!(spares(&table), [false, false, true, true]);
+    let mut adopter = MemoryTable::new();
+    let mut filled = MemoryTable::of(table.drain());
+    assert_eq!(spares(&filled), [false, false, true, true]);
+    filled.drain().into_iter().for_each(|packed| adopter.adopt(packed));
+    assert_eq!(spares(&adopter), [false, false, true, true]);
+}
+
+#[test]
 fn nothing_is_left_of_what_is_dropped() {
     let mut table = MemoryTable::new();
     for at in 0..1_000_u32 {
