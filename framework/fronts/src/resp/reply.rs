@@ -58,6 +58,13 @@ impl<'a> Writer<'a> {
         self.line(b'+', |buffer| buffer.extend_from_slice(text.as_bytes()));
     }
 
+    /// The status `OK`.
+    #[doc(hidden)]
+    #[inline]
+    pub fn ok(&mut self) {
+        self.buffer.extend_from_slice(b"+OK\r\n");
+    }
+
     /// An error: a machine-readable code (`ERR`, `WRONGTYPE`) and a message. Line endings in either
     /// are replaced with spaces.
     pub fn error(&mut self, code: &str, message: impl fmt::Display) {
@@ -225,7 +232,25 @@ impl<'a> Writer<'a> {
 
     /// Writes a type byte, a number and a line ending.
     #[inline]
-    fn header(&mut self, kind: u8, is_negative: bool, mut number: u64) {
+    fn header(&mut self, kind: u8, is_negative: bool, number: u64) {
+        let digit = |number: u64| b'0' + number as u8;
+        // A line of a fixed size is copied without a call.
+        match (is_negative, number) {
+            (false, ..10) => self.buffer.extend_from_slice(&[kind, digit(number), b'\r', b'\n']),
+            (false, ..100) => {
+                let line = [kind, digit(number / 10), digit(number % 10), b'\r', b'\n'];
+                self.buffer.extend_from_slice(&line);
+            }
+            (false, ..1_000) => {
+                let (hundreds, tens) = (digit(number / 100), digit(number / 10 % 10));
+                let line = [kind, hundreds, tens, digit(number % 10), b'\r', b'\n'];
+                self.buffer.extend_from_slice(&line);
+            }
+            _ => self.long_header(kind, is_negative, number),
+        }
+    }
+
+    fn long_header(&mut self, kind: u8, is_negative: bool, mut number: u64) {
         let mut header = [0; HEADER_BYTES_MAX];
         let mut start = HEADER_BYTES_MAX - CRLF.len();
         header[start..].copy_from_slice(CRLF);

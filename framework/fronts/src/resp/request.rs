@@ -7,6 +7,7 @@
 //! wording.
 
 mod inline;
+mod short;
 #[cfg(test)]
 mod tests;
 
@@ -51,6 +52,19 @@ impl RequestParser {
     /// consumed, and the next call returns the same error.
     #[inline]
     pub fn next(&mut self, buffer: &mut BytesMut) -> Result<Option<Request>, ProtocolError> {
+        if buffer.is_empty() {
+            return Ok(None);
+        }
+        if self.position == 0
+            && let Some((arguments, bytes)) = short::read(buffer, &self.limits)
+        {
+            return Ok(Some(Request { frame: buffer.split_to(bytes).freeze(), arguments }));
+        }
+        self.read_on(buffer)
+    }
+
+    #[inline(never)]
+    fn read_on(&mut self, buffer: &mut BytesMut) -> Result<Option<Request>, ProtocolError> {
         while let Some(first) = buffer.first() {
             let step = match first {
                 b'*' => self.read_array(buffer)?,
@@ -314,7 +328,9 @@ enum FrontOfBuffer {
 }
 
 /// Six arguments without an allocation: as many as `SET key value NX PX 100`.
-type ArgumentSpans = SmallVec<[ArgumentSpan; 6]>;
+const ARGUMENTS_INLINE: usize = 6;
+
+type ArgumentSpans = SmallVec<[ArgumentSpan; ARGUMENTS_INLINE]>;
 
 /// An argument's position in its frame.
 #[derive(Debug, Clone, Copy)]
@@ -325,10 +341,12 @@ struct ArgumentSpan {
 
 impl ArgumentSpan {
     /// A range in a frame. `request_bytes_max` keeps it within `u32`.
+    #[inline]
     fn of(range: Range<usize>) -> Self {
         Self { start: range.start as u32, end: range.end as u32 }
     }
 
+    #[inline]
     fn range(self) -> Range<usize> {
         self.start as usize..self.end as usize
     }

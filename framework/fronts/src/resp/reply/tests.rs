@@ -114,6 +114,15 @@ fn a_failing_message_is_cut_and_its_reply_still_ends() {
 }
 
 #[test]
+fn a_number_of_any_length_has_its_decimal_digits() {
+    for number in -1_100..1_100 {
+        let mut buffer = BytesMut::new();
+        Writer::new(&mut buffer, Protocol::Resp2).integer(number);
+        assert_eq!(buffer, format!(":{number}\r\n"));
+    }
+}
+
+#[test]
 fn replies_are_appended_to_what_waits() {
     let mut buffer = BytesMut::from("a\r\n");
     Writer::new(&mut buffer, Protocol::Resp2).simple("OK");

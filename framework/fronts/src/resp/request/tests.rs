@@ -305,6 +305,20 @@ proptest! {
     }
 
     #[test]
+    fn a_short_request_with_a_wrong_byte_means_what_it_does_byte_by_byte(
+        lengths in prop::collection::vec(prop_oneof![0_usize..15, 95_usize..105, 995_usize..1005], 1..8),
+        (at, byte) in (0_usize..40, prop::sample::select(&b"*$-019:/\r\n"[..])),
+    ) {
+        let bulk = |length: &usize| format!("${length}\r\n{}\r\n", "7".repeat(*length));
+        let bulks: String = lengths.iter().map(bulk).collect();
+        let mut stream = format!("*{}\r\n{bulks}", lengths.len()).into_bytes();
+        stream.iter_mut().skip(at).take(1).for_each(|it| *it = byte);
+        for limits in [LIMITS, TIGHT] {
+            prop_assert_eq!(read(limits, &stream, &[stream.len()]), read(limits, &stream, &[1]));
+        }
+    }
+
+    #[test]
     fn random_bytes_neither_panic_nor_pile_up(
         stream in prop::collection::vec(any::<u8>(), 0..200),
         cuts in cuts(),
