@@ -230,6 +230,15 @@ pub trait App: Clone + Send + 'static {
         true
     }
 
+    /// Runs an encoded command as [`App::handle`] would, and encodes its reply. It is a short cut for an app's most
+    /// common commands, which must not scan. `None` leaves the command to `handle`, with `records` untouched.
+    #[doc(hidden)]
+    #[inline]
+    fn handle_encoded(&mut self, records: &mut Records<'_>, command: &[u8]) -> Option<Bytes> {
+        let _ = (records, command);
+        None
+    }
+
     // These four are compiled in each crate that calls them, unless an app overrides them: `compile_codec_once!`.
 
     #[doc(hidden)]

@@ -6,6 +6,8 @@
 
 mod command;
 mod levels;
+#[doc(hidden)]
+pub mod plain;
 mod replies;
 
 use std::ops::{Bound, ControlFlow};
@@ -234,7 +236,7 @@ impl App for Kv {
             return Reply::History(query.answer(records, namespace, &self.namespaces).into());
         }
         if let Action::Put { key, value, .. } | Action::Touch { key, value, .. } = &command.action
-            && long_key::plain_part(key, value).starts_with(&MARK)
+            && plain::is_reserved(key, value)
         {
             return Reply::Rejected(Rejection::Reserved);
         }
@@ -254,7 +256,7 @@ impl App for Kv {
             Action::History { .. } => unreachable!("it is answered in any namespace"),
             Action::Causal(_) => Reply::Rejected(Rejection::NotCausal),
             Action::Siblings { .. } => Reply::Rejected(Rejection::NoSiblings),
-            Action::Get { key } => get(records, &record_key(namespace, &key)),
+            Action::Get { key } => plain::get(records, &record_key(namespace, &key)).into(),
             Action::Put { key, value, expires } => {
                 let expires = expires.map(|at| Wall(at.0));
                 log.write(records, (namespace, &key), Event::Set, |records, key| {
@@ -293,6 +295,10 @@ impl App for Kv {
             }
             Action::Collection(call) => call.run(records, namespace, log).into(),
         }
+    }
+
+    fn handle_encoded(&mut self, records: &mut Records<'_>, command: &[u8]) -> Option<Bytes> {
+        self.run_plain(records, command)
     }
 
     fn reconcile(&self, command: &Command, answers: Answers<Reply>) -> Reply {
@@ -351,16 +357,6 @@ impl Kv {
 /// The prefixes of a namespace's record keys.
 fn prefixes(namespace: &Namespace) -> impl Iterator<Item = Vec<u8>> + use<> {
     namespace.databases().map(|database| record_key(&database, b"").to_vec())
-}
-
-fn get(records: &mut Records<'_>, key: &[u8]) -> Reply {
-    let wall = records.wall();
-    let found = records.record(key).and_then(|record| {
-        let value = Bytes::copy_from_slice(record.live(wall)?);
-        let expires = record.freshness.expiry().map(|at| Expiry(at.0));
-        Some(Found { value, version: record.freshness.version, expires })
-    });
-    Reply::Value(found)
 }
 
 fn done(records: &Records<'_>, existed: bool) -> Reply {

@@ -242,6 +242,9 @@ impl<A: App> ErasedApp for A {
     }
 
     fn execute(&mut self, records: &mut Records<'_>, command: &[u8]) -> Result<Bytes, Undecodable> {
+        if let Some(reply) = self.handle_encoded(records, command) {
+            return Ok(reply);
+        }
         let command = A::decode_command(command)?;
         // Replies to a read are compared by the records read, unless the app reconciles them.
         if records.wants_seen && records.grant == Grant::Read {
