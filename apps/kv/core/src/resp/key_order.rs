@@ -11,6 +11,9 @@ use smallvec::SmallVec;
 
 use super::tag::Tag;
 
+/// So many requests in a row can each have a key in flight without an entry in a map.
+const RECENT_KEYS: usize = 32;
+
 /// What a command does to its key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeyAccess {
@@ -20,7 +23,9 @@ pub enum KeyAccess {
 
 /// The keyed commands in flight. Keys with the same hash count as one key, which only costs a wait.
 pub struct KeyOrder {
-    /// The hashes of each command's keys, by its tag.
+    /// A command's tag and the hash of one of its keys, at its request's number.
+    recent: [Option<(Tag, u64)>; RECENT_KEYS],
+    /// The hashes of each command's keys that found no room there, by its tag.
     commands: AHashMap<u64, SmallVec<[u64; 1]>>,
     /// For each key hash: the kind of access and the number of commands.
     keys: AHashMap<u64, (KeyAccess, u32)>,
@@ -33,6 +38,7 @@ impl KeyOrder {
     pub fn new(seed: u64) -> Self {
         let [commands, keys] = [0, 1].map(|map| RandomState::with_seeds(seed, map, !seed, 0));
         Self {
+            recent: [None; RECENT_KEYS],
             commands: AHashMap::with_hasher(commands),
             keys: AHashMap::with_hasher(keys),
             written: 0,
@@ -59,7 +65,10 @@ impl KeyOrder {
     #[inline]
     pub fn begin(&mut self, tag: Tag, key: &[u8], access: KeyAccess) {
         let hash = self.hash(key);
-        self.commands.entry(tag.0).or_default().push(hash);
+        match self.recent_of(tag) {
+            free @ None => *free = Some((tag, hash)),
+            Some(_) => self.commands.entry(tag.0).or_default().push(hash),
+        }
         let (_, count) = self.keys.entry(hash).or_insert_with(|| {
             self.written += usize::from(access == KeyAccess::Write);
             (access, 0)
@@ -70,16 +79,36 @@ impl KeyOrder {
     /// Records that a command has completed.
     #[inline]
     pub fn end(&mut self, tag: Tag) {
+        if let Some((_, hash)) = self.recent_of(tag).take_if(|(held, _)| *held == tag) {
+            self.release(hash);
+        }
+        if !self.commands.is_empty() {
+            self.end_others(tag);
+        }
+    }
+
+    fn end_others(&mut self, tag: Tag) {
         for hash in self.commands.remove(&tag.0).unwrap_or_default() {
-            if let Entry::Occupied(mut key) = self.keys.entry(hash) {
-                key.get_mut().1 -= 1;
-                if key.get().1 == 0 {
-                    self.written -= usize::from(key.remove().0 == KeyAccess::Write);
-                }
+            self.release(hash);
+        }
+    }
+
+    #[inline]
+    fn release(&mut self, hash: u64) {
+        if let Entry::Occupied(mut key) = self.keys.entry(hash) {
+            key.get_mut().1 -= 1;
+            if key.get().1 == 0 {
+                self.written -= usize::from(key.remove().0 == KeyAccess::Write);
             }
         }
     }
 
+    #[inline]
+    fn recent_of(&mut self, tag: Tag) -> &mut Option<(Tag, u64)> {
+        &mut self.recent[tag.sequence() as usize % RECENT_KEYS]
+    }
+
+    #[inline]
     fn hash(&self, key: &[u8]) -> u64 {
         self.keys.hasher().hash_one(key)
     }
@@ -88,6 +117,24 @@ impl KeyOrder {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::resp::tag::ReadKind;
+
+    #[test]
+    fn commands_end_in_any_order_however_many_keys_they_have() {
+        let mut order = KeyOrder::new(0);
+        let tag = |number: u8| Tag::new(number.into(), 0, ReadKind::NoValue);
+        for (number, key) in (0..100).flat_map(|it| [(it, [it, 0]), (it, [it, 1])]) {
+            order.begin(tag(number), &key, KeyAccess::Write);
+        }
+        for number in (0..100).rev() {
+            let waits =
+                |order: &KeyOrder| [0, 1].map(|it| order.must_wait(&[number, it], KeyAccess::Read));
+            assert_eq!(waits(&order), [true; 2]);
+            order.end(tag(number));
+            assert_eq!(waits(&order), [false; 2]);
+        }
+        assert!(!order.has_writes());
+    }
 
     #[test]
     fn a_key_is_read_until_every_read_of_it_has_ended() {

@@ -47,7 +47,13 @@ impl Tag {
     /// The request number, relative to request number `first`.
     #[inline]
     pub fn requests_after(self, first: u64) -> u64 {
-        (self.0 >> SEQUENCE_SHIFT).wrapping_sub(first) & SEQUENCE_MASK
+        self.sequence().wrapping_sub(first) & SEQUENCE_MASK
+    }
+
+    /// The request number.
+    #[inline]
+    pub fn sequence(self) -> u64 {
+        self.0 >> SEQUENCE_SHIFT
     }
 
     /// The part number.
