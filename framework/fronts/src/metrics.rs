@@ -7,7 +7,7 @@ mod export;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use peer_ring::LATENCY_BOUNDS_US;
 
@@ -208,9 +208,39 @@ struct CommandStreak {
     bucket: usize,
     count: u64,
     sum_us: u64,
+    /// The time of its last command.
+    last_us: u64,
+    /// When that command began and ended, if it is known.
+    last_span: Option<(Instant, Instant)>,
+}
+
+impl CommandStreak {
+    #[inline]
+    fn add(&mut self, micros: u64) {
+        self.count += 1;
+        self.sum_us = self.sum_us.saturating_add(micros);
+    }
 }
 
 impl TurnTally {
+    /// Counts one command, which began and ended at these times. Those of a pipeline mostly share them.
+    #[inline]
+    pub fn add_span(
+        &mut self,
+        metrics: &Metrics,
+        command: usize,
+        outcome: Outcome,
+        span @ (began, ended): (Instant, Instant),
+    ) {
+        if let Some(run) = &mut self.run
+            && (run.command, run.outcome, run.last_span) == (command, outcome, Some(span))
+        {
+            return run.add(run.last_us);
+        }
+        self.add(metrics, command, outcome, ended.saturating_duration_since(began));
+        self.run.iter_mut().for_each(|run| run.last_span = Some(span));
+    }
+
     /// Counts one command.
     #[inline]
     pub fn add(&mut self, metrics: &Metrics, command: usize, outcome: Outcome, time: Duration) {
@@ -220,12 +250,13 @@ impl TurnTally {
             run.command == command && run.outcome == outcome && run.bucket == bucket
         };
         if let Some(run) = self.run.as_mut().filter(like) {
-            run.count += 1;
-            run.sum_us = run.sum_us.saturating_add(micros);
-            return;
+            (run.last_us, run.last_span) = (micros, None);
+            return run.add(micros);
         }
         self.flush_run(metrics);
-        self.run = Some(CommandStreak { command, outcome, bucket, count: 1, sum_us: micros });
+        let (sum_us, last_us, last_span) = (micros, micros, None);
+        self.run =
+            Some(CommandStreak { command, outcome, bucket, count: 1, sum_us, last_us, last_span });
     }
 
     /// Counts one read of a key.
@@ -313,6 +344,21 @@ mod tests {
         tally.flush(&metrics);
         let (_, counts) = metrics.by_command().next().unwrap();
         assert_eq!((counts.buckets[1], counts.buckets[BUCKETS - 1]), (1, 1));
+    }
+
+    #[test]
+    fn commands_that_share_their_times_count_as_if_each_were_measured() {
+        let metrics = Metrics::new("redis", vec![("get", Class::Read)]);
+        let (mut tally, began) = (TurnTally::default(), Instant::now());
+        let span = |micros| (began, began + Duration::from_micros(micros));
+        tally.add_span(&metrics, 0, Outcome::Done, span(7));
+        tally.add(&metrics, 0, Outcome::Done, Duration::from_micros(8));
+        for (outcome, micros) in [(Outcome::Done, 7), (Outcome::Done, 7), (Outcome::Failed, 7)] {
+            tally.add_span(&metrics, 0, outcome, span(micros));
+        }
+        tally.flush(&metrics);
+        let (_, counts) = metrics.by_command().next().unwrap();
+        assert_eq!((counts.done, counts.failed, counts.sum_us), (4, 1, 36));
     }
 
     #[test]

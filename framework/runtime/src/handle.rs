@@ -15,7 +15,7 @@ use peer_ring_core::app::{App, AppPanic, Apps};
 use peer_ring_core::coordinator::Ask;
 use peer_ring_core::failure::Failure;
 use peer_ring_core::handoff::transfer;
-use peer_ring_core::id::{AppId, CallerId, Epoch, NamespaceId, NodeId, NodeName};
+use peer_ring_core::id::{CallerId, Epoch, NodeId, NodeName};
 use peer_ring_core::key::{Key, Partitions};
 use peer_ring_core::panic::text_of;
 use peer_ring_core::peer::Lane;
@@ -26,7 +26,7 @@ use prometheus_client::registry::Registry;
 use tokio::sync::watch;
 
 use crate::casts::Services;
-use crate::client::{Client, decode_reply};
+use crate::client::{Client, Route, decode_reply};
 use crate::clock::NodeClock;
 use crate::config::tuning::Tuning;
 use crate::data::Slot;
@@ -354,15 +354,12 @@ impl<A: App> Handle<A> {
         command: &A::Command,
         timeout: Option<Duration>,
     ) -> Result<(usize, Ask), Failure> {
-        if self.shared.stopper.phase() != ShutdownPhase::Running {
-            return Err(Failure::Stopping { may_have_happened: false });
-        }
+        self.check_running()?;
         // As in a handler, a panic here fails only this command.
-        let namespace = || A::namespace(command).map(NamespaceId::of);
-        let planned = || (A::key(command), app.plan(command), namespace());
+        let planned = || (A::key(command), Route::of((app, defined_at), command));
         let planned = catch_unwind(AssertUnwindSafe(planned));
         let command = A::encode_command(command);
-        let (key, plan, namespace) = match planned {
+        let (key, route) = match planned {
             Ok(planned) => planned,
             Err(panic) => {
                 let message = text_of(panic.as_ref());
@@ -371,13 +368,20 @@ impl<A: App> Handle<A> {
             }
         };
         let timeout = timeout.unwrap_or_else(|| self.timeout_for(command.len()));
-        let ask =
-            Ask { app: AppId::of(A::NAME), key, plan, namespace, defined_at, command, timeout };
-        Ok((self.shard_for(key), ask))
+        Ok((self.shard_for(key), route.ask(key, command, timeout)))
+    }
+
+    #[inline]
+    pub(crate) fn check_running(&self) -> Result<(), Failure> {
+        if self.shared.stopper.phase() != ShutdownPhase::Running {
+            return Err(Failure::Stopping { may_have_happened: false });
+        }
+        Ok(())
     }
 
     /// The shard that has the partition of `key`.
-    fn shard_for(&self, key: Key) -> usize {
+    #[inline]
+    pub(crate) fn shard_for(&self, key: Key) -> usize {
         let shards = u8::try_from(self.shared.shards.len()).expect("at most 254 shards");
         usize::from(shard_of(self.partitions().of(key), shards))
     }

@@ -69,6 +69,8 @@ pub mod trace;
 
 pub use casts::Casts;
 pub use client::Client;
+#[doc(hidden)]
+pub use client::Route;
 pub use config::{ChangeSettings, Config, ConfigError, LinkSettings};
 pub use data::{DataError, WhenFull};
 pub use flight::FlightSettings;

@@ -2,6 +2,7 @@
 
 use std::pin::Pin;
 use std::sync::Arc;
+use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
 use peer_ring::{Failure, Handle, NotYet};
@@ -9,9 +10,8 @@ use peer_ring_fronts::class::Outcome;
 use peer_ring_fronts::listener::Accepted;
 use peer_ring_fronts::redis::connection::{self, CloseReason, Connection, WaitEnd};
 use peer_ring_fronts::redis::front::RedisFront;
-use peer_ring_fronts::redis::state::{SessionPushes, SessionState};
+use peer_ring_fronts::redis::state::SessionState;
 use peer_ring_fronts::{Request, Value, Writer};
-use peer_ring_kv_core::resp::reply_format::StoreResult;
 use peer_ring_kv_core::resp::tag::{PARTS_MAX, Tag};
 
 use super::attempts::Attempts;
@@ -40,7 +40,6 @@ pub(crate) fn acceptor(
 }
 
 impl connection::Session for Session<SessionPort> {
-    type Answer = (u64, StoreResult);
     type Work = Work;
     type Blocked = Box<Attempts>;
 
@@ -58,20 +57,18 @@ impl connection::Session for Session<SessionPort> {
         Self::begin_turn(self);
     }
 
-    fn sources(&mut self) -> (impl Future<Output = Self::Answer>, &mut SessionPushes) {
-        (self.asking.node.client.next(), &mut self.state.pushes)
-    }
-
-    fn answer(&mut self, (tag, answer): Self::Answer) {
-        Self::answer(self, Tag(tag), answer);
+    #[inline]
+    fn poll_answers(&mut self, context: &mut Context<'_>) -> Poll<()> {
+        self.node().client.poll_arrived(context)
     }
 
     fn take_answers(&mut self) {
-        while let Some((tag, answer)) = self.node().client.try_next() {
-            Self::answer(self, Tag(tag), answer);
+        while let Some((tag, answer)) = self.node().client.try_next_encoded() {
+            self.answer_encoded(Tag(tag), answer);
         }
     }
 
+    #[inline]
     fn start(&mut self, request: Request) -> NextAction {
         Self::start(self, request)
     }

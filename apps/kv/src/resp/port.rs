@@ -2,14 +2,15 @@
 
 use std::hash::{BuildHasher, RandomState};
 
-use peer_ring::{Client, Handle};
+use peer_ring::{Client, Handle, Route};
 use peer_ring_core::actor::Wall;
 use peer_ring_core::id::Epoch;
-use peer_ring_core::key::Partitions;
+use peer_ring_core::key::{Key, Partitions};
 use peer_ring_kv_core::resp::node::SessionNode;
 use peer_ring_kv_core::resp::tag::Tag;
 use peer_ring_kv_core::resp::terms::NamespaceTerms;
 
+use crate::app::plain::PlainAction;
 use crate::app::{Command, Kv};
 use crate::namespace::Namespace;
 
@@ -21,20 +22,43 @@ pub(super) struct SessionPort {
     pub client: Client<Kv>,
     /// The epoch of the namespaces that the session knows.
     defined_at: Epoch,
+    /// The routes of the last plain read and write, with their namespaces. Neither depends on a key or a value.
+    routes: [Option<(Namespace, Route)>; 2],
 }
 
 impl SessionPort {
     /// A port for one session.
     pub(super) fn new(handle: Handle<Kv>) -> Self {
-        Self { client: handle.client(), handle, defined_at: Epoch::NONE }
+        Self { client: handle.client(), handle, defined_at: Epoch::NONE, routes: [None, None] }
+    }
+
+    #[inline]
+    fn route(&mut self, namespace: &Namespace, action: PlainAction<'_>) -> Route {
+        let known = &mut self.routes[usize::from(action.writes())];
+        if let Some((of, route)) = known
+            && of == namespace
+            && self.client.is_current(route)
+        {
+            return *route;
+        }
+        known.insert((namespace.clone(), self.client.route(&action.to_command(namespace)))).1
     }
 }
 
 impl SessionNode for SessionPort {
     #[inline]
     fn ask(&mut self, tag: Tag, command: &Command) {
+        if let Some(action) = PlainAction::of(command) {
+            return self.ask_plain(tag, &command.namespace, action);
+        }
         let timeout = self.handle.timeout_for(command.action.value_bytes());
         self.client.queue(tag.0, command, timeout);
+    }
+
+    fn ask_plain(&mut self, tag: Tag, namespace: &Namespace, action: PlainAction<'_>) {
+        let (key, route) = (Key::new(action.key()), self.route(namespace, action));
+        let timeout = self.handle.timeout_for(action.value_bytes());
+        self.client.queue_encoded(tag.0, (key, &route), action.encode(namespace), timeout);
     }
 
     fn wall(&self) -> Wall {

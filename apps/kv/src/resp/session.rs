@@ -12,11 +12,13 @@ mod levels;
 mod modules;
 mod multi;
 mod own;
+mod plain;
 mod pushes;
 mod runs;
 #[cfg(test)]
 mod tests;
 
+use std::cell::OnceCell;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Instant;
@@ -72,7 +74,8 @@ pub(super) struct Session<N> {
     first: u64,
     /// Whether the last request in the queue still has commands to send.
     is_held_back: bool,
-    wall: Wall,
+    /// The time of this turn, once something has needed it.
+    wall: OnceCell<Wall>,
 }
 
 /// A request in the queue.
@@ -100,7 +103,6 @@ pub(super) enum Work {
 impl<N: SessionNode> Session<N> {
     /// The session of a client that has just connected.
     pub(super) fn new(state: SessionState, store: Arc<StoreFront>, node: N) -> Self {
-        let wall = node.wall();
         Self {
             asking: RequestContext::new(node, state.front.namespace.clone(), state.front.limits),
             namespace: store.terms,
@@ -115,7 +117,7 @@ impl<N: SessionNode> Session<N> {
             has_waited: false,
             first: 0,
             is_held_back: false,
-            wall,
+            wall: OnceCell::new(),
         }
     }
 
@@ -126,7 +128,11 @@ impl<N: SessionNode> Session<N> {
             self.namespace = terms;
         }
         self.asking.has_history = self.namespace.has_history;
-        self.wall = self.asking.node.wall();
+        self.wall.take();
+    }
+
+    fn wall(&self) -> Wall {
+        *self.wall.get_or_init(|| self.asking.node.wall())
     }
 
     /// The settings of its namespace.
@@ -163,7 +169,11 @@ impl<N: SessionNode> Session<N> {
     }
 
     /// Begins a request.
+    #[inline]
     pub(super) fn start(&mut self, request: Request) -> NextAction {
+        if self.start_plain(&request) {
+            return NextAction::Go;
+        }
         if self.is_exception { self.start_exception(request) } else { self.dispatch(request) }
     }
 
@@ -184,7 +194,7 @@ impl<N: SessionNode> Session<N> {
             self.refuse_unknown(&request);
             return NextAction::Go;
         };
-        self.state.client.asks(row.index, self.state.now);
+        self.state.asks(row.index);
         if !row.spec.takes(request.count()) {
             if matches!(row.handler, Handler::Session(SessionCommand::Exec)) {
                 // The client assumes that its transaction has ended.
@@ -258,7 +268,7 @@ impl<N: SessionNode> Session<N> {
             scripts: &self.store.scripts,
             allows_flush: self.store.allows_flush,
             namespace: &self.namespace,
-            wall: self.wall,
+            wall: self.wall(),
             node: &self.asking.node,
         }
     }
@@ -299,9 +309,8 @@ impl<N: SessionNode> Session<N> {
         if at == 0
             && let Job::Single(format, None) = place.job
         {
-            let start = self.state.output.len();
-            let writer = &mut Writer::new(&mut self.state.output, self.state.protocol);
-            let outcome = format.write(&answer, self.wall, writer);
+            let (start, wall) = (self.state.output.len(), self.wall());
+            let outcome = format.write(&answer, wall, &mut self.state.writer());
             if outcome != Outcome::Done {
                 self.state.front.errors.count(&self.state.output[start..]);
             }
@@ -320,8 +329,7 @@ impl<N: SessionNode> Session<N> {
     }
 
     fn begin(&mut self, row: &'static Row, request_bytes: usize, plan: RequestPlan) {
-        let sequence = self.first.wrapping_add(self.queue.len() as u64);
-        let mut requests = self.asking.for_request(sequence, self.state.output.len());
+        let mut requests = self.asking.for_request(self.next_sequence(), self.state.output.len());
         let job = match plan {
             RequestPlan::Known(reply) => {
                 return self.write_now(row.index, |writer| write_reply(&reply, writer));
@@ -336,13 +344,24 @@ impl<N: SessionNode> Session<N> {
                 Job::Many(many)
             }
         };
-        self.asking.flow.begin(request_bytes);
         let is_done = job.is_done();
-        let since = self.state.now;
-        self.queue.push_back(QueuedRequest { command: row.index, since, request_bytes, job });
+        self.enqueue(row, request_bytes, job);
         if is_done {
             self.write_known();
         }
+    }
+
+    /// The number of the next request in the queue.
+    #[inline]
+    fn next_sequence(&self) -> u64 {
+        self.first.wrapping_add(self.queue.len() as u64)
+    }
+
+    #[inline(always)]
+    fn enqueue(&mut self, row: &Row, request_bytes: usize, job: Job) {
+        self.asking.flow.begin(request_bytes);
+        let since = self.state.now;
+        self.queue.push_back(QueuedRequest { command: row.index, since, request_bytes, job });
     }
 
     /// Whether some of the requests in the queue must be answered before this one begins.
@@ -364,14 +383,19 @@ impl<N: SessionNode> Session<N> {
     }
 
     /// Writes the ready replies at the front of the queue.
+    #[inline]
     fn write_known(&mut self) {
-        while let Some(place) = self.queue.front_mut()
-            && place.job.is_done()
-        {
+        while self.queue.front().is_some_and(|place| place.job.is_done()) {
+            self.write_first();
+        }
+    }
+
+    fn write_first(&mut self) {
+        if let Some(place) = self.queue.front_mut() {
             self.asking.flow.release(place.job.held_bytes());
             let job = std::mem::replace(&mut place.job, Job::Answered(Bytes::new()));
             let start = self.state.output.len();
-            let outcome = job.write(self.wall, self.state.protocol, &mut self.state.output);
+            let outcome = job.write(self.wall(), self.state.protocol, &mut self.state.output);
             if outcome.is_some_and(|outcome| outcome != Outcome::Done) {
                 self.state.front.errors.count(&self.state.output[start..]);
             }
@@ -391,8 +415,8 @@ impl<N: SessionNode> Session<N> {
         }
         self.asking.flow.end(request_bytes);
         if let Some(outcome) = outcome {
-            let time = self.state.now.saturating_duration_since(since);
-            self.state.tally.add(&self.state.front.metrics, command, outcome, time);
+            let span = (since, self.state.now);
+            self.state.tally.add_span(&self.state.front.metrics, command, outcome, span);
         }
     }
 }

@@ -105,10 +105,13 @@ impl Access {
     /// Checks that the client may run one of the front's own commands.
     #[inline]
     pub fn check(&self, spec: &CommandSpec, need: Need) -> Result<(), Refusal> {
-        if self.login.is_none() || !self.rights.contains(need.into()) {
-            return self.refuse_unless_open(spec, need.into());
-        }
-        Ok(())
+        if self.meets(need) { Ok(()) } else { self.refuse_unless_open(spec, need.into()) }
+    }
+
+    /// Whether the client is logged in with these rights. Unlike [`Access::check`], it logs nothing.
+    #[inline]
+    pub fn meets(&self, need: Need) -> bool {
+        self.login.is_some() && self.rights.contains(need.into())
     }
 
     /// Checks that the client may run a command of a module.

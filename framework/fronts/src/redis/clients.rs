@@ -5,7 +5,7 @@ use std::fmt::Write;
 use std::net::SocketAddr;
 use std::sync::atomic::{self, AtomicBool, AtomicU64, AtomicUsize};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use tokio::sync::oneshot;
 
@@ -136,11 +136,17 @@ impl RegisteredClient {
         ended
     }
 
-    /// Records the current command, by its index among the front's own.
-    #[inline]
-    pub fn asks(&self, command: usize, now: Instant) {
+    /// Records the current command, by its index among the front's own. Returns until when its time stays the same.
+    pub(super) fn asks(&self, command: usize, now: Instant) -> Instant {
         let asked_s = now.saturating_duration_since(self.since).as_secs();
         self.asked_s.store(asked_s, atomic::Ordering::Relaxed);
+        self.asks_again(command);
+        self.since + Duration::from_secs(asked_s + 1)
+    }
+
+    /// The same within that time.
+    #[inline]
+    pub(super) fn asks_again(&self, command: usize) {
         self.asked.store(command, atomic::Ordering::Relaxed);
     }
 

@@ -1,5 +1,6 @@
 //! One client's connection: performs the I/O for its [`Session`].
 
+mod rare;
 mod session;
 mod socket;
 
@@ -7,11 +8,13 @@ use std::future::poll_fn;
 use std::io;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
+use std::task::{Context, Poll};
 use std::time::Instant;
 
 use bytes::BytesMut;
 use peer_ring::Failure;
 use peer_ring::security::{Stream, audit};
+use tokio::time::Sleep;
 
 pub use session::{NextAction, Session};
 
@@ -23,7 +26,8 @@ use crate::listener::Accepted;
 use crate::resp::failure::fail;
 use crate::resp::refusal::{Refusal, write_protocol_error};
 use crate::resp::request::{self, ProtocolError, Request, RequestParser};
-use socket::{READ_BYTES_MIN, SocketEvent, socket_event};
+use rare::Rare;
+use socket::{READ_BYTES_MIN, SocketEvent, poll_socket};
 
 /// The maximum size of an inline command, the same as in Redis.
 const INLINE_BYTES_MAX: u32 = 64 * 1024;
@@ -120,8 +124,8 @@ pub enum WaitEnd {
 }
 
 /// An event that a connection waits for.
-enum ConnectionEvent<Answer> {
-    Answer(Answer),
+enum ConnectionEvent {
+    Answers,
     Socket(SocketEvent),
     Pushes,
     Watch,
@@ -135,6 +139,16 @@ enum InputState {
     Used,
     /// There was no room to start all of them.
     Left,
+}
+
+/// How far the buffered requests have been started.
+enum Started<Work> {
+    /// As far as they can be now.
+    All(InputState),
+    /// Up to one that must be awaited: see [`NextAction::Perform`].
+    UpToWork(Work),
+    /// The same for [`NextAction::Module`].
+    UpToModule(usize, Request),
 }
 
 impl<S: Session> Connection<S> {
@@ -151,9 +165,12 @@ impl<S: Session> Connection<S> {
             let has_output = self.has_output();
             self.input.reserve(self.read_bytes);
             let ends = tokio::time::sleep_until(deadline.unwrap_or_else(Instant::now).into());
+            let socket = |context: &mut Context<'_>| {
+                poll_socket(&mut self.stream, Some(&mut self.input), has_output, context)
+            };
             let event = tokio::select! {
                 biased;
-                event = socket_event(&mut self.stream, Some(&mut self.input), has_output) => event?,
+                event = poll_fn(socket) => event?,
                 () = &mut stopping => return Ok(WaitEnd::Stopping),
                 () = ends, if deadline.is_some() => break,
                 () = woken() => return Ok(WaitEnd::Woken),
@@ -192,31 +209,25 @@ impl<S: Session> Connection<S> {
 
     /// Runs turns until the last reply has been sent.
     async fn serve(mut self, stopping: impl Future<Output = ()>) -> Result<(), CloseReason> {
-        let mut stopping = pin!(stopping);
+        let stopping = pin!(stopping);
+        let mut stopping = pin!(Rare::new(stopping));
         let mut watch = pin!(tokio::time::sleep(self.watch_pause()));
         let mut is_stopping = false;
         while !self.is_over() {
-            let (has_output, wants_input) = (self.has_output(), self.wants_input());
-            let (is_watched, is_open) = (self.is_watched(), self.phase == ConnectionPhase::Open);
-            let input = wants_input.then_some(&mut self.input);
-            let has_room = self.session.is_idle() && self.session.state().has_room_for_pushes();
-            let (answer, pushes) = self.session.sources();
-            let event = tokio::select! {
-                biased;
-                answer = answer => ConnectionEvent::Answer(answer),
-                event = socket_event(&mut self.stream, input, has_output) => ConnectionEvent::Socket(event?),
-                () = &mut watch, if is_watched => ConnectionEvent::Watch,
-                () = &mut stopping, if !is_stopping => ConnectionEvent::Stop,
-                () = poll_fn(|context| pushes.poll_ready(context, has_room)), if is_open => ConnectionEvent::Pushes,
-            };
+            let event = poll_fn(|context| {
+                let stopping = (!is_stopping).then_some(stopping.as_mut());
+                self.poll_event(watch.as_mut(), stopping, context)
+            })
+            .await?;
             self.session.begin_turn();
             match event {
-                ConnectionEvent::Answer(answer) => self.session.answer(answer),
                 ConnectionEvent::Socket(SocketEvent::Read(1..)) if self.has_given_up() => {
                     return Err(CloseReason::Gone);
                 }
                 ConnectionEvent::Socket(SocketEvent::Read(bytes)) => self.read(bytes),
-                ConnectionEvent::Socket(SocketEvent::Writable) | ConnectionEvent::Pushes => {}
+                ConnectionEvent::Answers
+                | ConnectionEvent::Socket(SocketEvent::Writable)
+                | ConnectionEvent::Pushes => {}
                 ConnectionEvent::Watch => {
                     self.check_timeouts()?;
                     watch.as_mut().reset((Instant::now() + self.watch_pause()).into());
@@ -241,6 +252,36 @@ impl<S: Session> Connection<S> {
         Ok(())
     }
 
+    /// Waits for the next event. Those that come first here take precedence.
+    #[inline]
+    fn poll_event(
+        &mut self,
+        watch: Pin<&mut Sleep>,
+        stopping: Option<Pin<&mut impl Future<Output = ()>>>,
+        context: &mut Context<'_>,
+    ) -> Poll<io::Result<ConnectionEvent>> {
+        if self.session.poll_answers(context).is_ready() {
+            return Poll::Ready(Ok(ConnectionEvent::Answers));
+        }
+        let has_output = self.has_output();
+        let input = self.wants_input().then_some(&mut self.input);
+        if let Poll::Ready(event) = poll_socket(&mut self.stream, input, has_output, context) {
+            return Poll::Ready(event.map(ConnectionEvent::Socket));
+        }
+        if self.is_watched() && watch.poll(context).is_ready() {
+            return Poll::Ready(Ok(ConnectionEvent::Watch));
+        }
+        if stopping.is_some_and(|stopping| stopping.poll(context).is_ready()) {
+            return Poll::Ready(Ok(ConnectionEvent::Stop));
+        }
+        if self.phase != ConnectionPhase::Open {
+            return Poll::Pending;
+        }
+        let has_room = self.session.is_idle() && self.session.state().has_room_for_pushes();
+        let pushes = self.session.state_mut().pushes.poll_ready(context, has_room);
+        pushes.map(|()| Ok(ConnectionEvent::Pushes))
+    }
+
     /// Starts no more requests. Returns when the connection closes, even if replies are pending.
     fn stop(&mut self) -> Instant {
         self.phase = ConnectionPhase::Closing;
@@ -255,7 +296,22 @@ impl<S: Session> Connection<S> {
             tokio::task::consume_budget().await;
         }
         loop {
-            let input = self.start_requests().await?;
+            let input = loop {
+                match self.start_requests()? {
+                    Started::All(input) => break input,
+                    Started::UpToWork(work) => {
+                        if self.session.perform(work).await {
+                            break InputState::Left;
+                        }
+                    }
+                    Started::UpToModule(at, first) => {
+                        self.serve_in_module(at, first).await;
+                        // Other connections get their turn, even if the module has waited for nothing.
+                        tokio::task::consume_budget().await;
+                        break InputState::Left;
+                    }
+                }
+            };
             self.session.flush();
             if self.session.is_overfull() {
                 return Err(CloseReason::Dropped("it has too many pending replies"));
@@ -277,45 +333,39 @@ impl<S: Session> Connection<S> {
     }
 
     /// Starts buffered requests while there is room.
-    async fn start_requests(&mut self) -> Result<InputState, CloseReason> {
-        while self.phase != ConnectionPhase::Closing && self.session.has_room() {
-            let request = match self.waiting.take() {
-                Some(request) => request,
+    fn start_requests(&mut self) -> Result<Started<S::Work>, CloseReason> {
+        while self.phase != ConnectionPhase::Closing {
+            if !self.session.has_room() {
+                return Ok(Started::All(InputState::Left));
+            }
+            let next = match self.waiting.take() {
+                Some(request) => self.session.start(request),
                 None => match self.parser.next(&mut self.input) {
-                    Ok(Some(request)) => request,
-                    Ok(None) => return Ok(InputState::Used),
+                    Ok(Some(request)) => self.session.start(request),
+                    Ok(None) => break,
                     Err(error) => {
                         self.refuse_input(error);
-                        return Ok(InputState::Used);
+                        break;
                     }
                 },
             };
-            match self.session.start(request) {
+            match next {
                 NextAction::Go => {}
                 NextAction::Wait(request) => {
                     self.waiting = Some(request);
-                    return Ok(InputState::Used);
+                    break;
                 }
-                NextAction::Perform(work) => {
-                    if self.session.perform(work).await {
-                        return Ok(InputState::Left);
-                    }
-                }
-                NextAction::Module(at, first) => {
-                    self.serve_in_module(at, first).await;
-                    // Other connections get their turn, even if the module has waited for nothing.
-                    tokio::task::consume_budget().await;
-                    return Ok(InputState::Left);
-                }
+                NextAction::Perform(work) => return Ok(Started::UpToWork(work)),
+                NextAction::Module(at, first) => return Ok(Started::UpToModule(at, first)),
                 NextAction::Block(blocked) => {
                     self.blocked = Some(blocked);
-                    return Ok(InputState::Used);
+                    break;
                 }
                 NextAction::Close => self.phase = ConnectionPhase::Closing,
                 NextAction::HangUp => return Err(CloseReason::Dropped("it speaks HTTP")),
             }
         }
-        Ok(if self.phase == ConnectionPhase::Closing { InputState::Used } else { InputState::Left })
+        Ok(Started::All(InputState::Used))
     }
 
     /// Serves `first` together with the buffered requests of the same command that follow it.

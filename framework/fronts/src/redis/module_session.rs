@@ -5,6 +5,7 @@
 use std::convert::Infallible;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 use super::catalogue::write_command;
@@ -12,7 +13,7 @@ use super::client::write_client;
 use super::connection::{self, CloseReason, Connection, NextAction, Session};
 use super::front::{AppCommands, RedisFront};
 use super::hello::write_hello;
-use super::state::{SessionPushes, SessionState, write_pong_as_push};
+use super::state::{SessionState, write_pong_as_push};
 use crate::class::Outcome;
 use crate::listener::Accepted;
 use crate::namespace::Namespace;
@@ -136,7 +137,6 @@ impl ModuleSession {
 }
 
 impl Session for ModuleSession {
-    type Answer = Infallible;
     type Work = Infallible;
     type Blocked = Infallible;
 
@@ -154,12 +154,8 @@ impl Session for ModuleSession {
         self.0.begin_turn();
     }
 
-    fn sources(&mut self) -> (impl Future<Output = Infallible>, &mut SessionPushes) {
-        (std::future::pending(), &mut self.0.pushes)
-    }
-
-    fn answer(&mut self, never: Infallible) {
-        match never {}
+    fn poll_answers(&mut self, _: &mut Context<'_>) -> Poll<()> {
+        Poll::Pending
     }
 
     fn take_answers(&mut self) {}
@@ -168,7 +164,7 @@ impl Session for ModuleSession {
         let Some(at) = ROWS.iter().position(|(spec, _)| spec.is_named(request.name())) else {
             return self.start_in_module(request);
         };
-        self.0.client.asks(at, self.0.now);
+        self.0.asks(at);
         let result = self.run(&ROWS[at], &request);
         self.0.reply(at, Duration::ZERO, |writer| match result {
             Ok(()) => Outcome::Done,

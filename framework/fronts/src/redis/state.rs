@@ -35,6 +35,8 @@ pub struct SessionState {
     pub tally: TurnTally,
     /// When this turn began.
     pub now: Instant,
+    /// Until when `client` has the right time for a request.
+    asked_until: Instant,
 }
 
 /// What a session knows about its pushes.
@@ -52,6 +54,7 @@ pub struct SessionPushes {
 impl SessionState {
     /// The state of a client that has just connected.
     pub fn new(front: Arc<RedisFront>, client: Arc<RegisteredClient>) -> Self {
+        let now = Instant::now();
         Self {
             access: Access::new(front.users.clone(), front.namespace.clone(), Arc::clone(&client)),
             front,
@@ -60,7 +63,8 @@ impl SessionState {
             pushes: SessionPushes::default(),
             output: BytesMut::new(),
             tally: TurnTally::default(),
-            now: Instant::now(),
+            now,
+            asked_until: now,
         }
     }
 
@@ -71,6 +75,15 @@ impl SessionState {
             self.pushes.are_revoked = self.pushes.subscriber.is_some();
         }
         self.now = Instant::now();
+    }
+
+    /// Records the current command for `CLIENT LIST`, by its index among the front's own.
+    #[inline]
+    pub fn asks(&mut self, command: usize) {
+        if self.now < self.asked_until {
+            return self.client.asks_again(command);
+        }
+        self.asked_until = self.client.asks(command, self.now);
     }
 
     /// A writer at the end of the output.

@@ -36,8 +36,8 @@ impl SuspensionDetector {
     }
 
     /// Whether the process has just resumed from a suspension.
-    pub fn has_just_woken(&self) -> bool {
-        self.had_just_woken(self.start.elapsed())
+    pub fn has_just_woken(&self, now: Instant) -> bool {
+        self.had_just_woken(now.saturating_duration_since(self.start))
     }
 
     pub fn new() -> Self {

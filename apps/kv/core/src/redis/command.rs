@@ -78,6 +78,10 @@ static BY_HASH: [u16; SLOTS] = {
     slots
 };
 
+/// The most common commands, which a session knows without a look-up.
+pub static GET: &Row = named("get");
+pub static SET: &Row = named("set");
+
 /// Looks up a command by name, ignoring case.
 #[inline]
 pub fn find(name: &[u8]) -> Option<&'static Row> {
@@ -101,8 +105,16 @@ pub fn find(name: &[u8]) -> Option<&'static Row> {
 ///
 /// # Panics
 /// If there is none of this name.
-pub fn named(name: &str) -> &'static Row {
-    find(name.as_bytes()).expect("the store names only its own commands")
+pub const fn named(name: &str) -> &'static Row {
+    let mut slot = slot_of(name.as_bytes());
+    loop {
+        assert!(BY_HASH[slot] != u16::MAX, "the store names only its own commands");
+        let row = &ROWS[BY_HASH[slot] as usize];
+        if row.spec.name.eq_ignore_ascii_case(name) {
+            return row;
+        }
+        slot = (slot + 1) % SLOTS;
+    }
 }
 
 impl Words {

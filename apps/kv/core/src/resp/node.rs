@@ -10,6 +10,7 @@ use super::reply_format::{StoreResult, answer_bytes};
 use super::tag::{ReadKind, Tag};
 use super::terms::NamespaceTerms;
 use super::transaction::Watches;
+use crate::app::plain::PlainAction;
 use crate::app::{Action, Command, Quorum};
 use crate::long_action;
 use crate::namespace::Namespace;
@@ -18,6 +19,11 @@ use crate::namespace::Namespace;
 pub trait SessionNode {
     /// Sends a command to the store. The response carries `tag`.
     fn ask(&mut self, tag: Tag, command: &Command);
+
+    /// The same for a plain command, whose key is in stored form.
+    fn ask_plain(&mut self, tag: Tag, namespace: &Namespace, action: PlainAction<'_>) {
+        self.ask(tag, &action.to_command(namespace));
+    }
 
     /// The node's wall clock.
     fn wall(&self) -> Wall;
@@ -124,11 +130,29 @@ impl<N: SessionNode> RequestContext<N> {
         }
     }
 
+    /// Sends the only command of request number `sequence`. Its key is not long.
+    #[inline]
+    pub fn ask_plain(&mut self, sequence: u64, action: PlainAction<'_>) {
+        let (reads, access) = match action {
+            PlainAction::Get { .. } => (ReadKind::Key, KeyAccess::Read),
+            PlainAction::Put { .. } => (ReadKind::NoValue, KeyAccess::Write),
+        };
+        let tag = Tag::new(sequence, 0, reads);
+        self.order.begin(tag, action.key(), access);
+        self.flow.asked(reads != ReadKind::NoValue);
+        self.node.ask_plain(tag, &self.command.namespace, action);
+    }
+
     /// Records the response to the command with `tag`.
     #[inline]
     pub fn answered(&mut self, tag: Tag, answer: &StoreResult) {
-        let reads = tag.reads();
-        self.flow.answered(reads != ReadKind::NoValue, answer_bytes(answer));
+        self.answered_with(tag, answer_bytes(answer));
+    }
+
+    /// The same, given the bytes of the values or keys in the response.
+    #[inline]
+    pub fn answered_with(&mut self, tag: Tag, bytes: usize) {
+        self.flow.answered(tag.reads() != ReadKind::NoValue, bytes);
         self.order.end(tag);
     }
 }

@@ -7,6 +7,8 @@ use peer_ring_fronts::class::Outcome;
 use peer_ring_fronts::resp::failure::fail;
 
 use crate::app::Reply;
+use crate::app::plain::PlainReply;
+use crate::head::Kind;
 use crate::redis::{Query, Value};
 
 /// A reply from the store, or a failure.
@@ -30,7 +32,7 @@ impl ReplyFormat {
     #[inline]
     pub fn write(self, answer: &StoreResult, wall: Wall, writer: &mut Writer<'_>) -> Outcome {
         match (self, answer) {
-            (Self::Ok, Ok(Reply::Done { .. })) => writer.simple("OK"),
+            (Self::Ok, Ok(Reply::Done { .. })) => writer.ok(),
             (Self::Existed, Ok(Reply::Done { existed, .. })) => writer.integer((*existed).into()),
             (Self::Found(Query::Value), Ok(Reply::Value(found)))
                 if found.as_ref().is_none_or(|it| it.kind().is_none()) =>
@@ -52,6 +54,22 @@ impl ReplyFormat {
             (_, Ok(_)) => return fail(&Failure::BadCommand, writer),
         }
         Outcome::Done
+    }
+
+    /// Writes the reply if it is `OK`, or a string or null as it was read. Returns whether it has.
+    #[inline]
+    pub fn write_plain(self, reply: PlainReply<'_>, writer: &mut Writer<'_>) -> bool {
+        match (self, reply) {
+            (Self::Ok, PlainReply::Written(_)) => writer.ok(),
+            (Self::Found(Query::Value), PlainReply::Missing) => writer.null(),
+            (Self::Found(Query::Value), PlainReply::Found { value, .. })
+                if Kind::of(value).is_none() =>
+            {
+                writer.bulk(value);
+            }
+            _ => return false,
+        }
+        true
     }
 }
 

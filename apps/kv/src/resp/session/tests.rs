@@ -3,6 +3,7 @@
 mod catalogue;
 mod one_by_one;
 mod order;
+mod plain;
 mod runs;
 mod store;
 mod transaction;
@@ -156,7 +157,7 @@ impl World {
         // The turn in which the requests came has ended.
         self.session.send_run();
         let (tag, _) = self.session.asking.node.asked.remove(at);
-        self.session.answer(tag, answer);
+        self.session.answer_encoded(tag, answer.map(|it| peer_ring_core::app::encode(&it)));
         self.goes_on();
         self
     }

@@ -1,17 +1,16 @@
 //! What a [connection](super) needs of the session that interprets its requests.
 
 use std::pin::Pin;
+use std::task::{Context, Poll};
 
 use super::{CloseReason, Connection};
 use crate::class::Outcome;
-use crate::redis::state::{SessionPushes, SessionState};
+use crate::redis::state::SessionState;
 use crate::resp::reply::Writer;
 use crate::resp::request::Request;
 
 /// Interprets one client's requests, and writes their replies in order. It does not touch the socket.
 pub trait Session: Sized {
-    /// The answer to a command that it has in flight.
-    type Answer;
     /// A request that is awaited before the next one starts.
     type Work;
     /// A request that may wait for long.
@@ -27,10 +26,8 @@ pub trait Session: Sized {
     /// Reads the clocks and settings once for the whole turn.
     fn begin_turn(&mut self);
 
-    /// What the connection waits for besides its socket. The future must be cancel-safe.
-    fn sources(&mut self) -> (impl Future<Output = Self::Answer>, &mut SessionPushes);
-
-    fn answer(&mut self, answer: Self::Answer);
+    /// Waits until a command in flight has an answer.
+    fn poll_answers(&mut self, context: &mut Context<'_>) -> Poll<()>;
 
     /// Handles the answers that have arrived.
     fn take_answers(&mut self);

@@ -1,9 +1,8 @@
 //! How a connection reads and writes its socket, and when it gives up on its client.
 
-use std::future::poll_fn;
 use std::io;
 use std::pin::pin;
-use std::task::Poll;
+use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
 use bytes::{Buf, BytesMut};
@@ -32,7 +31,8 @@ impl<S: Session> Connection<S> {
     pub(super) fn has_given_up(&self) -> bool {
         // No need to wait: the disconnect is already visible when the client's bytes are read.
         let is_closed = || self.stream.tcp().ready(Interest::READABLE).now_or_never()?.ok();
-        self.front.suspensions.has_just_woken() && is_closed().is_some_and(|it| it.is_read_closed())
+        self.front.suspensions.has_just_woken(self.session.state().now)
+            && is_closed().is_some_and(|it| it.is_read_closed())
     }
 
     /// Records a read of `bytes` bytes. Zero means end of input.
@@ -52,6 +52,9 @@ impl<S: Session> Connection<S> {
 
     /// Sends as much as the socket takes.
     pub(super) fn send(&mut self) -> Result<(), CloseReason> {
+        if !self.has_output() && self.stalled_since.is_none() {
+            return Ok(());
+        }
         let SessionState { output, now, .. } = self.session.state_mut();
         let sent = self.stream.send_now(output)?;
         output.advance(sent);
@@ -133,20 +136,19 @@ impl<S: Session> Connection<S> {
 
 /// Waits until bytes are read into `input`, if that is given, or the socket has room for output.
 #[inline]
-pub(super) fn socket_event(
+pub(super) fn poll_socket(
     stream: &mut Stream,
-    mut input: Option<&mut BytesMut>,
+    input: Option<&mut BytesMut>,
     has_output: bool,
-) -> impl Future<Output = io::Result<SocketEvent>> {
-    poll_fn(move |context| {
-        if let Some(input) = &mut input
-            && let Poll::Ready(read) = pin!(stream.read_buf(input)).poll(context)
-        {
-            return Poll::Ready(read.map(SocketEvent::Read));
-        }
-        match has_output {
-            true => stream.tcp().poll_write_ready(context).map_ok(|()| SocketEvent::Writable),
-            false => Poll::Pending,
-        }
-    })
+    context: &mut Context<'_>,
+) -> Poll<io::Result<SocketEvent>> {
+    if let Some(input) = input
+        && let Poll::Ready(read) = pin!(stream.read_buf(input)).poll(context)
+    {
+        return Poll::Ready(read.map(SocketEvent::Read));
+    }
+    match has_output {
+        true => stream.tcp().poll_write_ready(context).map_ok(|()| SocketEvent::Writable),
+        false => Poll::Pending,
+    }
 }
