@@ -14,6 +14,7 @@ mod multi;
 mod own;
 mod plain;
 mod pushes;
+mod queue;
 mod runs;
 #[cfg(test)]
 mod tests;
@@ -23,17 +24,15 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Instant;
 
-use bytes::Bytes;
 use peer_ring_core::actor::Wall;
 use peer_ring_fronts::class::{Class, Outcome};
 use peer_ring_fronts::redis::state::SessionState;
-use peer_ring_fronts::redis::tracking::write_changed;
 use peer_ring_fronts::resp::arguments::Arguments;
 use peer_ring_fronts::resp::failure::fail;
 use peer_ring_fronts::resp::other_protocols::is_http;
 use peer_ring_fronts::resp::refusal::Refusal;
 use peer_ring_fronts::resp::spec::Need;
-use peer_ring_fronts::{CommandSpec, KeyPositions, Request, Tracking, TrackingMode, Writer};
+use peer_ring_fronts::{CommandSpec, KeyPositions, Request, Tracking, TrackingMode};
 use peer_ring_kv_core::long_action;
 use peer_ring_kv_core::resp::job::{Job, RequestPlan};
 use peer_ring_kv_core::resp::key_order::KeyAccess;
@@ -351,19 +350,6 @@ impl<N: SessionNode> Session<N> {
         }
     }
 
-    /// The number of the next request in the queue.
-    #[inline]
-    fn next_sequence(&self) -> u64 {
-        self.first.wrapping_add(self.queue.len() as u64)
-    }
-
-    #[inline(always)]
-    fn enqueue(&mut self, row: &Row, request_bytes: usize, job: Job) {
-        self.asking.flow.begin(request_bytes);
-        let since = self.state.now;
-        self.queue.push_back(QueuedRequest { command: row.index, since, request_bytes, job });
-    }
-
     /// Whether some of the requests in the queue must be answered before this one begins.
     #[inline]
     fn must_wait(&self, row: &'static Row, request: &Request) -> bool {
@@ -379,44 +365,6 @@ impl<N: SessionNode> Session<N> {
             (Class::Read | Class::Write, _) => {
                 keys.of(request).any(|at| order.must_wait(request.word(at), access))
             }
-        }
-    }
-
-    /// Writes the ready replies at the front of the queue.
-    #[inline]
-    fn write_known(&mut self) {
-        while self.queue.front().is_some_and(|place| place.job.is_done()) {
-            self.write_first();
-        }
-    }
-
-    fn write_first(&mut self) {
-        if let Some(place) = self.queue.front_mut() {
-            self.asking.flow.release(place.job.held_bytes());
-            let job = std::mem::replace(&mut place.job, Job::Answered(Bytes::new()));
-            let start = self.state.output.len();
-            let outcome = job.write(self.wall(), self.state.protocol, &mut self.state.output);
-            if outcome.is_some_and(|outcome| outcome != Outcome::Done) {
-                self.state.front.errors.count(&self.state.output[start..]);
-            }
-            self.leave_queue(outcome);
-        }
-    }
-
-    /// Removes the first request from the queue, and counts its outcome.
-    fn leave_queue(&mut self, outcome: Option<Outcome>) {
-        let Some(QueuedRequest { command, since, request_bytes, .. }) = self.queue.pop_front()
-        else {
-            return;
-        };
-        self.first = self.first.wrapping_add(1);
-        if self.keeps_untracked() && is_read(command) {
-            write_changed(&mut Writer::new(&mut self.state.output, self.state.protocol));
-        }
-        self.asking.flow.end(request_bytes);
-        if let Some(outcome) = outcome {
-            let span = (since, self.state.now);
-            self.state.tally.add_span(&self.state.front.metrics, command, outcome, span);
         }
     }
 }

@@ -1,5 +1,6 @@
 //! One client's connection: performs the I/O for its [`Session`].
 
+mod event;
 mod rare;
 mod session;
 mod socket;
@@ -8,13 +9,12 @@ use std::future::poll_fn;
 use std::io;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::Context;
 use std::time::Instant;
 
 use bytes::BytesMut;
 use peer_ring::Failure;
 use peer_ring::security::{Stream, audit};
-use tokio::time::Sleep;
 
 pub use session::{NextAction, Session};
 
@@ -26,6 +26,7 @@ use crate::listener::Accepted;
 use crate::resp::failure::fail;
 use crate::resp::refusal::{Refusal, write_protocol_error};
 use crate::resp::request::{self, ProtocolError, Request, RequestParser};
+use event::ConnectionEvent;
 use rare::Rare;
 use socket::{READ_BYTES_MIN, SocketEvent, poll_socket};
 
@@ -121,15 +122,6 @@ pub enum WaitEnd {
     Woken,
     TimedOut,
     Stopping,
-}
-
-/// An event that a connection waits for.
-enum ConnectionEvent {
-    Answers,
-    Socket(SocketEvent),
-    Pushes,
-    Watch,
-    Stop,
 }
 
 /// Whether the buffered requests have been started.
@@ -250,36 +242,6 @@ impl<S: Session> Connection<S> {
         }
         self.close().await;
         Ok(())
-    }
-
-    /// Waits for the next event. Those that come first here take precedence.
-    #[inline]
-    fn poll_event(
-        &mut self,
-        watch: Pin<&mut Sleep>,
-        stopping: Option<Pin<&mut impl Future<Output = ()>>>,
-        context: &mut Context<'_>,
-    ) -> Poll<io::Result<ConnectionEvent>> {
-        if self.session.poll_answers(context).is_ready() {
-            return Poll::Ready(Ok(ConnectionEvent::Answers));
-        }
-        let has_output = self.has_output();
-        let input = self.wants_input().then_some(&mut self.input);
-        if let Poll::Ready(event) = poll_socket(&mut self.stream, input, has_output, context) {
-            return Poll::Ready(event.map(ConnectionEvent::Socket));
-        }
-        if self.is_watched() && watch.poll(context).is_ready() {
-            return Poll::Ready(Ok(ConnectionEvent::Watch));
-        }
-        if stopping.is_some_and(|stopping| stopping.poll(context).is_ready()) {
-            return Poll::Ready(Ok(ConnectionEvent::Stop));
-        }
-        if self.phase != ConnectionPhase::Open {
-            return Poll::Pending;
-        }
-        let has_room = self.session.is_idle() && self.session.state().has_room_for_pushes();
-        let pushes = self.session.state_mut().pushes.poll_ready(context, has_room);
-        pushes.map(|()| Ok(ConnectionEvent::Pushes))
     }
 
     /// Starts no more requests. Returns when the connection closes, even if replies are pending.

@@ -12,7 +12,7 @@ mod words;
 use std::hash::{BuildHasher, RandomState};
 use std::net::SocketAddr;
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use peer_ring_core::failure::Failure;
 use peer_ring_core::hlc::Stamp;
 use peer_ring_core::id::{Epoch, NodeId};
