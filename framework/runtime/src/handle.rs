@@ -373,7 +373,7 @@ impl<A: App> Handle<A> {
 
     #[inline]
     pub(crate) fn check_running(&self) -> Result<(), Failure> {
-        if self.shared.stopper.phase() != ShutdownPhase::Running {
+        if !self.shared.stopper.is_running() {
             return Err(Failure::Stopping { may_have_happened: false });
         }
         Ok(())

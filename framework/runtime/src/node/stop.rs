@@ -1,5 +1,6 @@
 //! Stops a node, on request or after a fatal error.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use actix_rt::ArbiterHandle;
@@ -72,6 +73,8 @@ pub struct Stopper(Arc<StopperState>);
 
 struct StopperState {
     phase: watch::Sender<ShutdownPhase>,
+    /// Whether the phase is the first. Every command asks, and the channel would take a lock.
+    is_running: AtomicBool,
     failure: Mutex<Option<NodeFailure>>,
     arbiters: Mutex<Vec<ArbiterHandle>>,
 }
@@ -81,6 +84,7 @@ impl Stopper {
         let (phase, _) = watch::channel(ShutdownPhase::Running);
         Self(Arc::new(StopperState {
             phase,
+            is_running: true.into(),
             failure: Mutex::default(),
             arbiters: Mutex::default(),
         }))
@@ -114,11 +118,18 @@ impl Stopper {
     }
 
     fn advance(&self, to: ShutdownPhase) {
+        self.0.is_running.store(false, Ordering::Release);
         self.0.phase.send_if_modified(|phase| {
             let is_later = to > *phase;
             *phase = to.max(*phase);
             is_later
         });
+    }
+
+    /// Whether the node takes new work.
+    #[inline]
+    pub(crate) fn is_running(&self) -> bool {
+        self.0.is_running.load(Ordering::Acquire)
     }
 
     /// The current phase.
