@@ -79,11 +79,11 @@ def until(port: int, question: bytes, answer: bytes) -> None:
 
 
 @contextlib.contextmanager
-def redis(replicas: int = 0, options: Sequence[str] = ()) -> Iterator[Servers]:
+def redis(replicas: int = 0, options: Sequence[str] = (), program: str = "redis-server") -> Iterator[Servers]:
     """One redis-server that takes clients, and its replicas."""
     first, *others = ports = free_ports(1 + replicas)
     with tempfile.TemporaryDirectory() as folder:
-        line = ["redis-server", "--bind", "127.0.0.1", "--dir", folder, "--save", "", "--repl-diskless-sync-delay", "0"]
+        line = [program, "--bind", "127.0.0.1", "--dir", folder, "--save", "", "--repl-diskless-sync-delay", "0"]
         line += ["--client-output-buffer-limit", "replica 0 0 0"]
         roles = {first: options} | dict.fromkeys(others, ("--replicaof", "127.0.0.1", str(first)))
         lines = [[*line, "--port", str(port), "--dbfilename", f"{port}.rdb", *role] for port, role in roles.items()]

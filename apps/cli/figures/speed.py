@@ -1,5 +1,6 @@
 """Measures peer-ring beside redis-server and etcd, and prints the tables of docs/benchmarks.md. It needs Linux,
-redis-server and redis-benchmark; the part `durable` also needs etcd. All parts take about nine minutes."""
+redis-server and redis-benchmark; the part `durable` also needs etcd. The part `cpu` includes valkey-server if that is
+installed. All parts take about nine minutes."""
 
 import argparse
 import contextlib
@@ -74,16 +75,19 @@ def one_three_and_redis(binary: str) -> Starts[str]:
 
 
 def cpu(options: argparse.Namespace) -> None:
-    table("CPU time a command", "load", "µs", "a second", "redis-server: µs", "a second", "CPU ×", "`quorum`: µs", "agreed ×")
+    others = ["redis-server", *filter(shutil.which, ["valkey-server"])]
+    columns = (column for it in others for column in (f"{it}: µs", "CPU ×"))
+    table("CPU time a command", "load", "µs", "a second", *columns, "`quorum`: µs", "agreed ×")
     bars = []
     for count in 1, 3:
-        start = partial(peer_ring, options.binary, count)
-        with filled({"agreed": start(), "redis": redis(count - 1), "quorum": start(**consistency("quorum"))}) as all:
+        start = partial(peer_ring, options.binary, count, threads=None)
+        starts = {"agreed": start()} | {it: redis(count - 1, program=it) for it in others}
+        with filled(starts | {"quorum": start(**consistency("quorum"))}) as all:
             for load in LOADS:
-                (rate, ours), (their_rate, theirs), (_, quorum) = compare(all, load, options.rounds)
-                bars.append((f"{name_of(count)}: {load}", ours, theirs))
-                figures = map(figure, (ours, rate, theirs, their_rate))
-                row(bars[-1][0], *figures, f"{ours / theirs:.2f}", figure(quorum), f"{ours / quorum:.2f}")
+                (rate, ours), *rest = compare(all, load, options.rounds)
+                bars.append((f"{name_of(count)}: {load}", ours, rest[0][1]))
+                cells = (cell for _, theirs in rest for cell in (figure(theirs), f"{ours / theirs:.2f}"))
+                row(bars[-1][0], figure(ours), figure(rate), *cells)
     if options.plot:
         options.plot.write_text(plot.svg(bars))
 
