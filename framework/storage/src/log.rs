@@ -24,6 +24,7 @@ mod index;
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufRead, Read as _, Seek as _, SeekFrom, Write as _};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use bytes::BufMut;
@@ -293,14 +294,14 @@ pub(crate) struct LogReadResult {
     pub skips: bool,
 }
 
-/// Passes the entries of the frames after number `after` to `take`, in order. Returns `None` if a
-/// newer release wrote the file.
+/// Passes the entries of the frames after number `after` to `take`, in order, each with the place of its frame. Returns
+/// `None` if a newer release wrote the file.
 pub(crate) fn read(
     mut file: impl BufRead,
     after: u64,
-    mut take: impl FnMut(LogEntry<'_>),
+    mut take: impl FnMut(Range<u64>, LogEntry<'_>),
 ) -> io::Result<Option<LogReadResult>> {
-    let (mut last, mut skips, mut bytes) = (after, false, Vec::new());
+    let (mut last, mut skips, mut bytes, mut place) = (after, false, Vec::new(), 0..1);
     (&mut file).take(1).read_to_end(&mut bytes)?;
     match bytes[..] {
         [] => return Ok(Some(LogReadResult { last, is_whole: true, skips })),
@@ -315,14 +316,11 @@ pub(crate) fn read(
         let length = bytes.first_chunk().copied().map_or(0, u64::from_le_bytes);
         (&mut file).take(length).read_to_end(&mut bytes)?;
         let Some((number, content, _)) = frame(&bytes) else { break };
+        place = place.end..place.end + bytes.len() as u64;
         if number <= after {
             continue;
         }
-        let mut entries = content;
-        while let Some((entry, more)) = entry(entries) {
-            take(entry);
-            entries = more;
-        }
+        entries(content).for_each(|entry| take(place.clone(), entry));
         // After a power failure, earlier frames may be missing while later ones are present.
         skips |= number != last + 1;
         if !skips {
@@ -331,6 +329,15 @@ pub(crate) fn read(
     }
     file.read_to_end(&mut bytes)?;
     Ok(Some(LogReadResult { last, is_whole: bytes.iter().all(|byte| *byte == 0), skips }))
+}
+
+/// Passes the entries of the frames in `bytes` to `take`, in order. Returns whether there is nothing else.
+pub(crate) fn read_frames(mut bytes: &[u8], mut take: impl FnMut(LogEntry<'_>)) -> bool {
+    while let Some((_, content, more)) = frame(bytes) {
+        entries(content).for_each(&mut take);
+        bytes = more;
+    }
+    bytes.is_empty()
 }
 
 /// Whether a complete frame with a higher number than `last` lies anywhere in a file. The length of a bad frame
@@ -362,6 +369,14 @@ fn frame(bytes: &[u8]) -> Option<(u64, &[u8], &[u8])> {
     let number = u64::from_le_bytes(format::take(&mut rest)?);
     let (content, more) = rest.split_at_checked(length)?;
     (checksum == xxh3_64_with_seed(content, number)).then_some((number, content, more))
+}
+
+fn entries(mut content: &[u8]) -> impl Iterator<Item = LogEntry<'_>> {
+    std::iter::from_fn(move || {
+        let (entry, more) = entry(content)?;
+        content = more;
+        Some(entry)
+    })
 }
 
 fn entry(mut bytes: &[u8]) -> Option<(LogEntry<'_>, &[u8])> {
@@ -397,7 +412,8 @@ mod tests {
     /// The last letters of the keys in a file, and the result of reading it.
     fn said(bytes: &[u8], after: u64) -> (String, LogReadResult) {
         let mut said = String::new();
-        let found = read(bytes, after, |entry| said.push(char::from(*entry.key.last().unwrap())));
+        let found =
+            read(bytes, after, |_, entry| said.push(char::from(*entry.key.last().unwrap())));
         (said, found.unwrap().unwrap())
     }
 
@@ -419,7 +435,7 @@ mod tests {
         changed[1 + (bytes.len() - 1) / 3 + HEADER_BYTES] ^= 1;
         assert_eq!(said(&changed, 0), ("a".to_owned(), up_to(1, false)));
         changed[0] = VERSION + 1;
-        assert_eq!(read(&changed[..], 0, |_| {}).unwrap(), None);
+        assert_eq!(read(&changed[..], 0, |_, _| {}).unwrap(), None);
         assert_eq!(said(&[0; 100], 7), (String::new(), up_to(7, false)));
     }
 

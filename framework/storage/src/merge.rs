@@ -1,8 +1,10 @@
 //! Merges a log file into the tables as one sorted batch.
 //!
-//! A large file is read several times, each time for one slice of the positions. So only that slice is in memory.
+//! A large file is merged one slice of the positions at a time, so only that slice is in memory. It is read whole for the
+//! first slice, and for each later one where that has entries.
 
 mod slice;
+mod stretches;
 
 use std::collections::VecDeque;
 use std::fs::{self, File};
@@ -21,6 +23,7 @@ use crate::log::{self, LogEntry, LogEntryKind};
 use crate::tables::{GAP, SharedTables, Tables, WRITTEN};
 use crate::{StorageError, format};
 use slice::Slice;
+use stretches::Stretches;
 
 /// The delay before a failed merge is retried.
 const PAUSE: Duration = Duration::from_secs(5);
@@ -108,22 +111,22 @@ impl Tables {
         };
         let bytes = fs::metadata(file).map_err(io)?.len();
         let (count, written) = (bytes.div_ceil(SLICE_BYTES).max(1), self.written()?);
-        let read_into = |slice: &mut Slice, index| {
-            let read = slice.read((index, count), file, written).map_err(io)?;
-            read.ok_or_else(|| unreadable("a newer release wrote"))
-        };
+        let (opened, mut stretches) = (File::open(file).map_err(io)?, Stretches::default());
         let mut slice = Slice::with_capacity(bytes.min(SLICE_BYTES).try_into().unwrap_or(0));
-        let read = read_into(&mut slice, 0)?;
+        let read = slice.read_first(count, (&opened, written), &mut stretches).map_err(io)?;
+        let read = read.ok_or_else(|| unreadable("a newer release wrote"))?;
         let has_gap = read.skips
             || !read.is_whole && log::has_frame_after(&fs::read(file).map_err(io)?, read.last);
         let mut others = 1..count;
-        let next =
-            |slice: &mut Slice| match others.next().map(|it| read_into(slice, it)).transpose()? {
-                Some(again) if again != read => {
-                    Err(unreadable("the disk gives different contents for"))
+        let next = |slice: &mut Slice| match others.next() {
+            Some(index) => {
+                match slice.read_later((index, count), &opened, &stretches).map_err(io)? {
+                    true => Ok(true),
+                    false => Err(unreadable("the disk gives different contents for")),
                 }
-                again => Ok(again.is_some()),
-            };
+            }
+            None => Ok(false),
+        };
         self.take(slice, next, read.last, has_gap)?;
         if read.is_whole {
             return fs::remove_file(file).map(|()| read.skips).map_err(io);

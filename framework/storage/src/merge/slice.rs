@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::{self, BufReader};
+use std::io::{self, BufReader, Read as _, Seek as _, SeekFrom};
 use std::ops::Bound::{Included, Unbounded};
-use std::path::Path;
+use std::ops::Range;
 
+use super::stretches::Stretches;
 use crate::format::POSITION_BYTES;
 use crate::log::{self, LogEntry, LogEntryKind, LogReadResult};
 use crate::long_key;
@@ -41,21 +42,47 @@ impl Slice {
         Self { bytes: Vec::with_capacity(bytes), ..Self::default() }
     }
 
-    /// Makes it the slice `index` of `count`, with its entries in the frames after `written`.
-    pub fn read(
+    /// Makes it the first slice of `count`, with its entries in the frames after `written`. Notes where those of all are.
+    pub fn read_first(
+        &mut self,
+        count: u64,
+        (file, written): (&File, u64),
+        stretches: &mut Stretches,
+    ) -> io::Result<Option<LogReadResult>> {
+        self.restart(0, count);
+        log::read(BufReader::with_capacity(READ_BYTES, file), written, |frame, entry| {
+            let index = (position(entry.key).unwrap_or(0) / width(count)).min(count - 1);
+            stretches.add(frame, (entry.kind != LogEntryKind::Cleared).then_some(index));
+            self.add(entry);
+        })
+    }
+
+    /// Makes it the later slice `index`. Returns whether the file still has all the frames of its stretches.
+    pub fn read_later(
         &mut self,
         (index, count): (u64, u64),
-        file: &Path,
-        written: u64,
-    ) -> io::Result<Option<LogReadResult>> {
-        let bound = |index| u64::MAX / count * index;
-        (self.begin, self.end) = (bound(index), (index + 1 < count).then(|| bound(index + 1)));
+        mut file: &File,
+        stretches: &Stretches,
+    ) -> io::Result<bool> {
+        self.restart(index, count);
+        let mut bytes = Vec::new();
+        for Range { start, end } in stretches.of(index) {
+            bytes.resize(usize::try_from(end - start).map_err(io::Error::other)?, 0);
+            file.seek(SeekFrom::Start(start))?;
+            file.read_exact(&mut bytes)?;
+            if !log::read_frames(&bytes, |entry| self.add(entry)) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    fn restart(&mut self, index: u64, count: u64) {
+        self.begin = width(count) * index;
+        self.end = (index + 1 < count).then(|| width(count) * (index + 1));
         (self.places, self.cleared) = Default::default();
         self.bytes.clear();
         self.records.clear();
-        log::read(BufReader::with_capacity(READ_BYTES, File::open(file)?), written, |it| {
-            self.add(it)
-        })
     }
 
     /// Takes what `entry` does to this slice.
@@ -123,6 +150,11 @@ impl Slice {
         self.bytes.extend_from_slice(key);
         self.bytes.extend_from_slice(value.unwrap_or_default());
     }
+}
+
+/// The positions of each slice but the last.
+fn width(count: u64) -> u64 {
+    u64::MAX / count
 }
 
 fn position(key: &[u8]) -> Option<u64> {
