@@ -290,6 +290,8 @@ pub fn no_such_namespace(namespace: &str) -> String {
 #[derive(Default)]
 pub struct Apps {
     each: Vec<(AppId, Box<dyn ErasedApp>)>,
+    /// Their [`App::ANNOUNCED`] and [`App::ANNOUNCED_VALUES`].
+    announced: Vec<[Option<&'static [u8]>; 2]>,
     record_limits: RecordLimits,
 }
 
@@ -441,6 +443,18 @@ impl Apps {
         catch_unwind(AssertUnwindSafe(|| app.is_dropped(namespace))).unwrap_or(false)
     }
 
+    /// `false` if the first bytes of its key and value show that `write` is not announced.
+    #[inline]
+    pub(crate) fn may_announce(&self, write: &Entry) -> bool {
+        let may_begin = |bytes: Option<&[u8]>, prefix: Option<&[u8]>| {
+            bytes
+                .zip(prefix)
+                .is_some_and(|(bytes, it)| it.is_empty() || bytes.first() == it.first())
+        };
+        let (key, value) = (write.key.get(size_of::<AppId>()..), write.record.value.as_deref());
+        self.announced.iter().any(|it| may_begin(key, it[0]) || may_begin(value, it[1]))
+    }
+
     /// The [announced](App::ANNOUNCED) records of each app among `writes`, which are in key order.
     pub fn announced<'w>(&self, writes: &'w [Entry]) -> impl Iterator<Item = (AppId, &'w [Entry])> {
         self.each.iter().filter_map(move |(id, app)| {
@@ -535,6 +549,8 @@ impl Apps {
         match self.place_of(id) {
             Ok(at) => Err(DuplicateApp { name: app.name(), held: self.each[at].1.name() }),
             Err(at) => {
+                self.announced
+                    .push([ErasedApp::announced(&app), ErasedApp::announced_values(&app)]);
                 self.each.insert(at, (id, Box::new(app)));
                 Ok(())
             }
@@ -614,7 +630,7 @@ impl Apps {
 impl Clone for Apps {
     fn clone(&self) -> Self {
         let each = self.each.iter().map(|(id, app)| (*id, app.fork())).collect();
-        Self { each, record_limits: self.record_limits }
+        Self { each, announced: self.announced.clone(), record_limits: self.record_limits }
     }
 }
 

@@ -353,7 +353,15 @@ impl ReplicaStore {
         Ok(())
     }
 
+    #[inline]
     fn announce(&self, writes: &[Entry], out: &mut Outbox<Out>) {
+        if writes.iter().any(|write| self.apps.may_announce(write)) {
+            self.announce_some(writes, out);
+        }
+    }
+
+    #[inline(never)]
+    fn announce_some(&self, writes: &[Entry], out: &mut Outbox<Out>) {
         let by_key = self.apps.announced(writes).map(|(app, records)| (app, records.to_vec()));
         for (app, records) in by_key.chain(self.apps.announced_values(writes)) {
             out.push(Out::Announce { app, records });
