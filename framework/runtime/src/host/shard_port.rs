@@ -82,7 +82,8 @@ impl ReplyTo {
 /// take a millisecond or a second.
 fn time_left(waited: Duration, timeout: Duration) -> Option<Duration> {
     // The coordinator reports the error for a zero timeout.
-    (waited <= timeout / 2 || timeout.is_zero()).then(|| timeout.saturating_sub(waited))
+    let left = timeout.saturating_sub(waited);
+    (waited <= left || timeout.is_zero()).then_some(left)
 }
 
 /// Links and callers of one shard.
@@ -143,7 +144,7 @@ impl ShardPort {
     ) -> Self {
         Self {
             links: PeerLinks::default(),
-            callers: Callers::default(),
+            callers: Callers::new(),
             replies: Replies::default(),
             cache: None,
             refused: 0,
@@ -391,7 +392,7 @@ impl NodePort<Shard> for ShardPort {
                 if let Some(cache) = &mut self.cache {
                     cache.end(now.tick, caller, result.as_ref().ok());
                 }
-                let Some((asked_at, subject, reply)) = self.callers.remove(&caller) else {
+                let Some((asked_at, subject, reply)) = self.callers.remove(caller) else {
                     return;
                 };
                 let took = now.tick.since(asked_at);
@@ -422,7 +423,7 @@ impl NodePort<Shard> for ShardPort {
                 if let Some(cache) = &mut self.cache {
                     cache.end(now.tick, caller, None);
                 }
-                self.callers.remove(&caller);
+                self.callers.remove(caller);
                 Some(ShardIn::Abandon(caller))
             }
         }

@@ -126,11 +126,12 @@ pub struct Latencies {
 
 impl Latencies {
     /// Adds a sample.
+    #[inline]
     pub fn add(&mut self, time: Duration) {
-        let micros = u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
-        let bucket = LATENCY_BOUNDS_US.partition_point(|bound| *bound < micros);
-        self.buckets[bucket] += 1;
         let nanos = u64::try_from(time.as_nanos()).unwrap_or(u64::MAX);
+        // Most samples are small, so this takes fewer steps than a binary search.
+        let bucket = LATENCY_BOUNDS_US.iter().take_while(|bound| **bound < nanos / 1_000).count();
+        self.buckets[bucket] += 1;
         self.sum_ns = self.sum_ns.saturating_add(nanos);
     }
 

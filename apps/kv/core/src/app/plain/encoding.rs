@@ -88,11 +88,11 @@ impl Fields for (&Namespace, PlainAction<'_>) {
         }
         match self.1 {
             PlainAction::Get { key } => {
-                output.raw(&GET);
+                output.fixed(GET);
                 output.bytes(key);
             }
             PlainAction::Put { key, value, expires } => {
-                output.raw(&PUT);
+                output.fixed(PUT);
                 output.bytes(key);
                 output.bytes(value);
                 output.expiry(expires);
@@ -105,17 +105,17 @@ impl Fields for PlainReply<'_> {
     #[inline(always)]
     fn write(&self, output: &mut impl Output) {
         match *self {
-            Self::Missing => output.raw(&MISSING),
+            Self::Missing => output.fixed(MISSING),
             Self::Found { value, version, expires } => {
-                output.raw(&FOUND);
+                output.fixed(FOUND);
                 output.bytes(value);
                 output.version(version);
                 output.expiry(expires);
             }
             Self::Written(version) => {
-                output.raw(&DONE);
+                output.fixed(DONE);
                 output.version(version);
-                output.raw(&FALSE);
+                output.fixed(FALSE);
             }
         }
     }
@@ -126,14 +126,16 @@ impl Fields for PlainReply<'_> {
 fn encode(fields: &impl Fields) -> Bytes {
     let mut size = Size(0);
     fields.write(&mut size);
-    let mut bytes = Vec::with_capacity(size.0);
-    fields.write(&mut bytes);
+    let mut bytes = vec![0; size.0];
+    fields.write(&mut &mut bytes[..]);
     bytes.into_boxed_slice().into()
 }
 
 // Inlining is forced below: a call would cost as much as most of these functions do.
 trait Output {
     fn raw(&mut self, bytes: &[u8]);
+
+    fn fixed<const N: usize>(&mut self, bytes: [u8; N]);
 
     fn number(&mut self, number: u64);
 
@@ -152,8 +154,8 @@ trait Output {
 
     #[inline(always)]
     fn expiry(&mut self, expires: Option<Expiry>) {
-        let Some(Expiry(at)) = expires else { return self.raw(&NONE) };
-        self.raw(&SOME);
+        let Some(Expiry(at)) = expires else { return self.fixed(NONE) };
+        self.fixed(SOME);
         self.number(at);
     }
 }
@@ -167,29 +169,41 @@ impl Output for Size {
     }
 
     #[inline(always)]
+    fn fixed<const N: usize>(&mut self, _: [u8; N]) {
+        self.0 += N;
+    }
+
+    #[inline(always)]
     fn number(&mut self, number: u64) {
         self.0 += if number < 0x80 { 1 } else { number.ilog2() as usize / 7 + 1 };
     }
 }
 
-impl Output for Vec<u8> {
+impl Output for &mut [u8] {
     #[inline(always)]
     fn raw(&mut self, bytes: &[u8]) {
-        self.extend_from_slice(bytes);
+        self.split_off_mut(..bytes.len()).expect("its room was measured").copy_from_slice(bytes);
+    }
+
+    #[inline(always)]
+    fn fixed<const N: usize>(&mut self, bytes: [u8; N]) {
+        let (first, rest) =
+            std::mem::take(self).split_first_chunk_mut().expect("its room was measured");
+        (*first, *self) = (bytes, rest);
     }
 
     #[inline(always)]
     fn number(&mut self, mut number: u64) {
         // Stamps and node ids are this large.
         if number >> 56 != 0 {
-            self.extend_from_slice(&(spread(number) | GOES_ON).to_le_bytes());
+            self.fixed((spread(number) | GOES_ON).to_le_bytes());
             number >>= 56;
         }
         while number >= 0x80 {
-            self.push(number as u8 | 0x80);
+            self.fixed([number as u8 | 0x80]);
             number >>= 7;
         }
-        self.push(number as u8);
+        self.fixed([number as u8]);
     }
 }
 
