@@ -293,7 +293,7 @@ data:
   memory_bytes_max: null
 
 requests:
-  # The request timeout, unless the client sets one. Large writes get one extra second per 4 MiB.
+  # The request timeout, unless the client sets one. Large writes get 1.25 s more per MiB.
   timeout_ms: 2000
   # Maximum number and bytes of in-flight requests per shard. Further requests are rejected.
   inflight_max: 16384

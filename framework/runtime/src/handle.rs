@@ -45,8 +45,9 @@ use crate::operating::overview::Overviews;
 use crate::operating::stats::{LinkStats, NodeStats, ShardStats};
 use crate::trace::{Collector, SlowLog, Wanted};
 
-/// The minimum transfer rate assumed for a command, in bytes per second.
-const BYTES_A_SECOND: usize = 4 << 20;
+/// What each MiB adds to a command's timeout. At 4 MiB/s, a silent primary is awaited for two transfers, first by
+/// this node and then by the next owner. The write itself needs a fifth.
+const TIME_A_MEBIBYTE: Duration = Duration::from_millis(1_250);
 
 /// The number of partitions that [`Handle::ask_each`] queries concurrently.
 const PARTITIONS_AT_ONCE: usize = 64;
@@ -281,12 +282,14 @@ impl<A: App> Handle<A> {
         Duration::from_nanos(self.shared.timeout_ns.load(Ordering::Relaxed))
     }
 
-    /// The default timeout for a request of `bytes` bytes. Each 4 MiB adds one second for the
-    /// transfer.
+    /// The default timeout for a request of `bytes` bytes. Each MiB adds 1.25 s for its
+    /// transfers.
     #[must_use]
     pub fn timeout_for(&self, bytes: usize) -> Duration {
-        let more = Duration::from_secs((bytes / BYTES_A_SECOND) as u64);
-        self.timeout().saturating_add(more)
+        match u32::try_from(bytes >> 20).unwrap_or(u32::MAX) {
+            0 => self.timeout(),
+            mebibytes => self.timeout().saturating_add(TIME_A_MEBIBYTE * mebibytes),
+        }
     }
 
     /// Whether the node is ready to serve. [`Handle::ready`] gives the reason if it is not.

@@ -7,7 +7,9 @@ use std::time::{Duration, Instant};
 use peer_ring_testkit::http::Client;
 use peer_ring_testkit::{PATIENCE, until};
 
+use crate::harness::TRUSTING;
 use crate::harness::binary::run;
+use crate::harness::cluster::Cluster;
 use crate::harness::growing::Growing;
 
 const KEYS: usize = 12;
@@ -49,6 +51,24 @@ fn counts_go_on_while_a_node_hangs_and_survive_the_death_of_all() {
     (0..3).for_each(|at| cluster.launch(at));
     cluster.wait_replicated();
     count_to(&mut cluster.client(0), 7);
+}
+
+#[test]
+fn a_large_write_outlasts_the_wait_for_a_primary_that_hangs() {
+    let cluster = Cluster::start_with(TRUSTING);
+    let mut client = cluster.http(0);
+    let mut json = |path: &str| -> serde_json::Value {
+        serde_json::from_str(&client.get(path).unwrap().body).unwrap()
+    };
+    until("all is replicated", PATIENCE, || json("/v1/replicated")["replicated"] == true);
+    let is_of_n2 = |key: &u32| json(&format!("/v1/ring/owners/{key}"))["owners"][0] == "n2";
+    let path = format!("/v1/kv/default/{}", (0..).find(is_of_n2).unwrap());
+    until("it is written", PATIENCE, || client.put(&path, "small").unwrap().status == 204);
+    cluster.signal(1, "STOP");
+    let value = "v".repeat(8 << 20);
+    let answer = client.put(&path, &value).unwrap();
+    assert_eq!(answer.status, 204, "{}", answer.body);
+    assert!(cluster.http(2).get(&path).unwrap().body == value);
 }
 
 #[test]
