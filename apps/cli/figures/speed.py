@@ -31,8 +31,8 @@ LOADS = {
 # With --check: the most CPU that the binary may take, in multiples of redis-server's, by the number of nodes.
 # Each is about 2.5 times what it takes.
 RATIOS_MAX: dict[int, dict[str, float]] = {
-    1: {"SET": 4.5, "GET": 3.5, "SET, pipeline 16": 8.5, "GET, pipeline 16": 5.5},
-    3: {"SET": 7.5, "SET, pipeline 16": 11, "SET of 10 KB": 6.5},
+    1: {"SET": 3.5, "GET": 3.5, "SET, pipeline 16": 4.5, "GET, pipeline 16": 4.5},
+    3: {"SET": 6, "SET, pipeline 16": 8.5, "SET of 10 KB": 5},
 }
 
 
