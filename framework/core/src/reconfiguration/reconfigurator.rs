@@ -20,6 +20,7 @@ mod say;
 mod steer;
 mod strangers;
 mod testify;
+mod withdrawal;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -49,6 +50,7 @@ use orders::Waiting;
 use say::SentStatuses;
 use steer::PendingChange;
 use strangers::Strangers;
+use withdrawal::Withdrawal;
 
 /// The interval for resending an unchanged status, in case a message was lost.
 const STATUS_PAUSE: Duration = Duration::from_secs(2);
@@ -116,8 +118,8 @@ pub struct Reconfigurator {
     learnt: u64,
     /// Whether it was told to leave.
     is_leaving: bool,
-    /// Until when it waits for a ring that admits it, since the members may not have heard in time that it leaves.
-    lingers_until: Option<Instant>,
+    /// Its wait, if it was no member then.
+    withdrawal: Option<Withdrawal>,
     has_left: bool,
     /// The epoch of the first ring since the start. `None` until the rest of the node was told of a ring, even if one
     /// was persisted.
@@ -184,7 +186,7 @@ impl Reconfigurator {
             history: History::default(),
             learnt: 0,
             is_leaving: false,
-            lingers_until: None,
+            withdrawal: None,
             has_left: false,
             first_epoch: None,
         }
@@ -428,7 +430,9 @@ impl Reconfigurator {
 
     pub(super) fn look_whether_left(&mut self, out: &mut Outbox<Out>) {
         let ring = self.voter.ring().map(|ring| &**ring);
-        let may_go = !self.has_left && !self.is_sidecar() && self.lingers_until.is_none();
+        let lingers =
+            self.withdrawal.as_ref().zip(ring).is_some_and(|(it, ring)| !it.is_over(ring));
+        let may_go = !self.has_left && !self.is_sidecar() && !lingers;
         if may_go && policy::has_left(ring, &self.known) {
             self.has_left = true;
             out.push(Out::Left);
@@ -501,7 +505,7 @@ impl Actor for Reconfigurator {
             self.next_late(),
             self.strangers.due(),
             self.witness.deadline(),
-            self.lingers_until,
+            self.withdrawal.as_ref().and_then(Withdrawal::deadline),
         ]
         .into_iter()
         .flatten()
@@ -513,7 +517,7 @@ impl Actor for Reconfigurator {
         if self.strangers.due().is_some_and(|at| at <= now.tick) {
             self.refresh(now, out);
         }
-        if self.lingers_until.take_if(|at| *at <= now.tick).is_some() {
+        if self.withdrawal.as_mut().is_some_and(|it| it.wake(now.tick)) {
             self.look_whether_left(out);
         }
         self.propose_again(now, out);

@@ -8,6 +8,7 @@ use crate::change;
 use crate::id::{CallerId, Epoch, NodeName, PartitionId, Seat, check_name};
 use crate::reconfiguration::node_status::Wants;
 use crate::reconfiguration::policy::{self, Change, Order, OrderRefused};
+use crate::reconfiguration::reconfigurator::withdrawal::Withdrawal;
 use crate::reconfiguration::reconfigurator::{Out, Reconfigurator};
 use crate::ring::{FEATURE_LEVEL, Goal, Ring, RingError};
 
@@ -266,7 +267,7 @@ impl Reconfigurator {
                 return Err(RingError::NoOwners.into());
             }
             if ring.member(seat).is_none() && self.known.own().wants == Wants::Stay {
-                self.lingers_until = Some(now.tick + self.settings.patience);
+                self.withdrawal = Some(Withdrawal::lasting(now.tick + self.settings.patience));
             }
         }
         self.is_leaving = true;

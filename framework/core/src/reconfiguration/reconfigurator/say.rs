@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::actor::{Instant, Now, Outbox};
 use crate::id::{Epoch, Seat};
 use crate::peer::Body;
-use crate::reconfiguration::node_status::NodeStatus;
+use crate::reconfiguration::node_status::{NodeStatus, Wants};
 use crate::reconfiguration::reconfigurator::{Out, Reconfigurator, STATUS_PAUSE};
 use crate::view::Health;
 
@@ -79,12 +79,22 @@ impl Reconfigurator {
         out: &mut Outbox<Out>,
     ) {
         let (peer, epoch) = (status.member.seat(), status.epoch);
+        let withdraws = status.wants == Wants::Leave
+            && self.known.status(peer).is_some_and(|before| before.wants == Wants::Stay)
+            && self.ring().is_some_and(|ring| ring.member(peer).is_none());
         let is_news = self.known.hear(status);
         if epoch != self.epoch() {
             self.compare_rings(now, peer, out);
+        } else if withdraws {
+            // It would otherwise wait for the next regular status.
+            self.tell_status_to(peer, out);
+        }
+        let confirms =
+            epoch <= self.epoch() && self.withdrawal.as_mut().is_some_and(|it| it.hear(peer));
+        if is_news || confirms {
+            self.look_whether_left(out);
         }
         if is_news {
-            self.look_whether_left(out);
             self.steer(now, out);
         }
     }
