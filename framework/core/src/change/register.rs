@@ -33,8 +33,8 @@ pub(crate) struct Register {
     pub undecided: Option<Arc<Batch>>,
     /// Decided batches before this slot may have been dropped without being applied.
     pub horizon: Slot,
-    /// The table keys of the last batch that was applied.
-    pub decided_keys: Vec<ShortBytes>,
+    /// The table keys of the last batch that was applied. Those of a collection's pages have 35 bytes and a namespace's name.
+    pub decided_keys: Vec<ShortBytes<48>>,
     pub receipts: Receipts,
     pub latest: Stamp,
     /// The request that got the promise. A duplicate of it gets the promise again.

@@ -12,7 +12,9 @@ mod block;
 mod indexes;
 mod packed;
 mod parted;
+mod tags;
 
+use std::cell::Cell;
 use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 
@@ -28,8 +30,9 @@ use crate::id::Epoch;
 use crate::record::{Freshness, RecordRef, Version};
 use crate::short::ShortBytes;
 use crate::table::groups::{Groups, Meter};
-use crate::table::memory::block::{Block, NEVER, Tag, expiry_of};
+use crate::table::memory::block::{Block, NEVER, expiry_of};
 use crate::table::memory::indexes::Indexes;
+use crate::table::memory::tags::Tag;
 use crate::table::tree::{Branch, HashTree, path_of};
 use crate::table::{HeldRecord, Replaces, Table, TableStats, Visit};
 
@@ -39,6 +42,8 @@ pub struct MemoryTable {
     blocks: Vec<Block>,
     /// The lower key bound of each block except the first, which holds all lower keys.
     bounds: Vec<ShortBytes>,
+    /// The block of the last look-up, unless blocks have been split or joined since.
+    recent: Cell<usize>,
     stats: TableStats,
     tree: HashTree,
     /// The block whose values are evicted next.
@@ -63,6 +68,7 @@ impl MemoryTable {
         Self {
             blocks,
             bounds: Vec::new(),
+            recent: Cell::new(0),
             stats,
             tree,
             hand: 0,
@@ -118,6 +124,22 @@ impl MemoryTable {
         self.bounds.partition_point(|lowest| **lowest <= *key)
     }
 
+    /// That block, and the index of the record in it.
+    ///
+    /// The last block is tried first: the keys of a batch are in order, and a write often follows a read of its key.
+    #[inline]
+    fn locate(&self, tag: Tag, key: &[u8]) -> (usize, Option<usize>) {
+        let (mut at, mut is_guess) = (self.recent.get().min(self.bounds.len()), true);
+        loop {
+            let index = self.blocks[at].find(tag, key);
+            if index.is_some() || !is_guess {
+                return (at, index);
+            }
+            (at, is_guess) = (self.block_of(key), false);
+            self.recent.set(at);
+        }
+    }
+
     fn insert(&mut self, mut at: usize, tag: Tag, packed: Packed) {
         if self.blocks[at].is_full() {
             let (lowest, upper) = self.blocks[at].split_for(packed.key());
@@ -129,7 +151,7 @@ impl MemoryTable {
     }
 
     /// Counts a record that is added (`by` 1) or removed (-1). Its key has `path`.
-    #[inline]
+    #[inline(always)]
     fn count(&mut self, (key, path): (&[u8], u64), record: HeldRecord<'_>, by: i64) {
         count(&mut self.stats, key, record, by);
         self.meter.count(key, record, by);
@@ -210,13 +232,13 @@ impl Default for MemoryTable {
 
 impl Table for MemoryTable {
     fn get(&self, key: &[u8]) -> Option<HeldRecord<'_>> {
-        let block = &self.blocks[self.block_of(key)];
-        Some(block.get(block.find(Tag::of(key), key)?))
+        let (at, index) = self.locate(Tag::of(key), key);
+        Some(self.blocks[at].get(index?))
     }
 
     fn read(&self, key: &[u8]) -> Option<HeldRecord<'_>> {
-        let block = &self.blocks[self.block_of(key)];
-        Some(block.read(block.find(Tag::of(key), key)?))
+        let (at, index) = self.locate(Tag::of(key), key);
+        Some(self.blocks[at].read(index?))
     }
 
     fn is_all_before(&self, version: Version) -> bool {
@@ -224,8 +246,8 @@ impl Table for MemoryTable {
     }
 
     fn take_read_mark(&mut self, key: &[u8]) -> bool {
-        let block = &self.blocks[self.block_of(key)];
-        block.find(Tag::of(key), key).is_some_and(|at| block.take_read_mark(at))
+        let (at, index) = self.locate(Tag::of(key), key);
+        index.is_some_and(|index| self.blocks[at].take_read_mark(index))
     }
 
     fn evict(&mut self, bytes: u64, is_pinned: &dyn Fn(&[u8]) -> bool) -> bool {
@@ -266,9 +288,9 @@ impl Table for MemoryTable {
 
     fn put_if(&mut self, key: &[u8], record: RecordRef<'_>, replaces: Replaces) -> bool {
         let path = path_of(key);
-        let (at, tag) = (self.block_of(key), Tag::of_path(path));
-        let mut had_value = false;
-        if let Some(index) = self.blocks[at].find(tag, key) {
+        let tag = Tag::of_path(path);
+        let ((at, index), mut had_value) = (self.locate(tag, key), false);
+        if let Some(index) = index {
             let held = self.blocks[at].get(index);
             if !replaces(record, held) {
                 return false;
@@ -291,8 +313,7 @@ impl Table for MemoryTable {
     }
 
     fn remove(&mut self, key: &[u8]) {
-        let at = self.block_of(key);
-        if let Some(index) = self.blocks[at].find(Tag::of(key), key) {
+        if let (at, Some(index)) = self.locate(Tag::of(key), key) {
             self.take(at, index);
         }
     }

@@ -118,6 +118,7 @@ impl HashTree {
 }
 
 /// The path of a table key.
+#[inline]
 pub(super) fn path_of(key: &[u8]) -> u64 {
     xxh3_64(key)
 }

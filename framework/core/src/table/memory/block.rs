@@ -1,8 +1,4 @@
-//! A run of packed records in the order of their keys, with a tag beside each.
-//!
-//! A tag is 16 bits of its key's hash. Tags are contiguous, so a search scans them all in one or
-//! two cache lines. It then rarely touches any record but the right one, however similar the keys
-//! are.
+//! A run of packed records in the order of their keys, with a [tag](super::tags) beside each.
 
 use std::cell::Cell;
 use std::ops::Bound;
@@ -12,6 +8,7 @@ use crate::record::RecordRef;
 use crate::short::ShortBytes;
 use crate::table::HeldRecord;
 use crate::table::memory::packed::Packed;
+use crate::table::memory::tags::{Tag, Tags};
 use crate::table::tree::{Branch, path_of};
 
 /// Maximum number of records in a block: each has one bit in a `u64`.
@@ -19,8 +16,7 @@ pub const BLOCK_RECORDS_MAX: usize = u64::BITS as usize;
 
 /// A run of records.
 pub struct Block {
-    /// Those past the last record mean nothing.
-    tags: [Tag; BLOCK_RECORDS_MAX],
+    tags: Tags,
     /// In key order. Each record has the same index as its tag.
     records: Vec<Packed>,
     /// A bit for each record that has bytes to evict.
@@ -34,37 +30,22 @@ pub struct Block {
 /// The first expiry of records that have none.
 pub const NEVER: Wall = Wall(u64::MAX);
 
-/// Sixteen bits of a key's hash.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Tag(u16);
-
-impl Tag {
-    /// The tag of this key.
-    pub fn of(key: &[u8]) -> Self {
-        Self::of_path(path_of(key))
-    }
-
-    /// The tag of the key with this path in the hash tree.
-    pub fn of_path(path: u64) -> Self {
-        let [low, high, ..] = path.to_le_bytes();
-        Self(u16::from_le_bytes([low, high]))
-    }
-}
-
 impl Default for Block {
     fn default() -> Self {
-        let tags = [Tag(0); BLOCK_RECORDS_MAX];
+        let tags = Tags::NONE;
         Self { tags, records: Vec::new(), cached: 0, used: Cell::new(0), first_expiry: NEVER }
     }
 }
 
 impl Block {
     /// The record with this index.
+    #[inline(always)]
     pub fn get(&self, at: usize) -> HeldRecord<'_> {
         self.records[at].record()
     }
 
     /// The record with this index, which is marked as read.
+    #[inline(always)]
     pub fn read(&self, at: usize) -> HeldRecord<'_> {
         self.used.update(|used| used | 1 << at);
         self.get(at)
@@ -86,8 +67,8 @@ impl Block {
     pub fn insert(&mut self, tag: Tag, packed: Packed) {
         let (key, record) = (packed.key(), packed.record());
         let at = self.records.partition_point(|held| held.key() < key);
-        self.tags.copy_within(at..self.records.len(), at + 1);
-        self.tags[at] = tag;
+        self.tags.shift(at..self.records.len(), at + 1);
+        self.tags.set(at, tag);
         self.first_expiry = self.first_expiry.min(expiry_of(record));
         let below = (1 << at) - 1;
         let with_gap = |bits: u64| bits & below | (bits & !below) << 1;
@@ -99,7 +80,7 @@ impl Block {
     /// Adds a record whose key is after all others.
     pub fn push(&mut self, tag: Tag, record: Packed) {
         self.cached |= u64::from(record.record().cached_bytes() > 0) << self.records.len();
-        self.tags[self.records.len()] = tag;
+        self.tags.set(self.records.len(), tag);
         self.first_expiry = self.first_expiry.min(expiry_of(record.record()));
         self.records.push(record);
     }
@@ -111,7 +92,7 @@ impl Block {
 
     /// Removes the record with this index.
     pub fn remove(&mut self, at: usize) -> Packed {
-        self.tags.copy_within(at + 1.., at);
+        self.tags.shift(at + 1..self.records.len(), at);
         let below = (1 << at) - 1;
         for bits in [&mut self.cached, self.used.get_mut()] {
             *bits = *bits & below | *bits >> 1 & !below;
@@ -136,19 +117,20 @@ impl Block {
             self.first_expiry = self.first_expiry.min(upper.first_expiry);
             self.cached |= upper.cached << self.records.len();
             *self.used.get_mut() |= upper.used.get() << self.records.len();
-            let tags = &upper.tags[..upper.records.len()];
-            self.tags[self.records.len()..][..tags.len()].copy_from_slice(tags);
+            for at in 0..upper.records.len() {
+                self.tags.set(self.records.len() + at, upper.tags.get(at));
+            }
             self.records.extend(upper.records);
         }
     }
 
     /// The records of a branch of the hash tree. Their tags rule out nearly all others.
     pub fn iter_branch(&self, branch: Branch) -> impl Iterator<Item = &Packed> {
-        let is_in = move |(tag, held): &(&Tag, &Packed)| {
-            branch.matches(tag.0.into(), u16::MAX.into())
+        let is_in = move |(at, held): &(usize, &Packed)| {
+            branch.matches(self.tags.get(*at).bits().into(), u16::MAX.into())
                 && branch.matches(path_of(held.key()), u64::MAX)
         };
-        self.tags.iter().zip(&self.records).filter(is_in).map(|(_, held)| held)
+        self.records.iter().enumerate().filter(is_in).map(|(_, held)| held)
     }
 
     /// The tombstones. Records whose values are in memory are skipped unread.
@@ -199,7 +181,7 @@ impl Block {
         let is_after_all = self.records.last().is_some_and(|last| last.key() < key);
         let at = if is_after_all { self.records.len() } else { self.records.len() / 2 };
         let mut tags = self.tags;
-        tags.copy_within(at.., 0);
+        tags.shift(at..BLOCK_RECORDS_MAX, 0);
         let mut upper = Self {
             tags,
             records: self.records.split_off(at),
@@ -230,25 +212,10 @@ impl Block {
     }
 
     /// The index of the record under `key`.
-    #[inline]
+    #[inline(always)]
     pub fn find(&self, tag: Tag, key: &[u8]) -> Option<usize> {
-        const ONES: u64 = 0x0001_0001_0001_0001;
-        let (wanted, mut first) = (ONES * u64::from(tag.0), 0);
-        // Four tags are compared as one number. That may mark a wrong one too, but misses none.
-        for [a, b, c, d] in &self.tags.as_chunks().0[..self.records.len().div_ceil(4)] {
-            let lane = |tag: &Tag, at: u32| u64::from(tag.0) << (u16::BITS * at);
-            let others = (lane(a, 0) | lane(b, 1) | lane(c, 2) | lane(d, 3)) ^ wanted;
-            let mut marks = others.wrapping_sub(ONES) & !others & (ONES << 15);
-            while marks != 0 {
-                let at = first + (marks.trailing_zeros() / u16::BITS) as usize;
-                if self.records.get(at).is_some_and(|held| held.key() == key) {
-                    return Some(at);
-                }
-                marks &= marks - 1;
-            }
-            first += 4;
-        }
-        None
+        let has_key = |at| self.records.get(at).is_some_and(|held: &Packed| held.key() == key);
+        self.tags.find(self.records.len(), tag, has_key)
     }
 }
 

@@ -21,10 +21,15 @@ pub struct Packed(Box<[u8]>);
 
 impl Packed {
     /// Packs `record` under `key`.
+    #[inline]
     pub(super) fn new(key: &[u8], record: RecordRef<'_>) -> Self {
         // Written in one pass: zeroing the buffer first would double the time for a large value.
         let mut packed = Vec::with_capacity(packed_bytes(key, record));
-        lay_down_head(key, record, |bytes| packed.extend_from_slice(bytes));
+        let head = head_of(key, record);
+        packed.extend_from_slice(&head[..SHORT_HEAD_BYTES]);
+        if has_expiry(record) {
+            packed.extend_from_slice(&head[SHORT_HEAD_BYTES..]);
+        }
         packed.extend_from_slice(key);
         packed.extend_from_slice(record.value.unwrap_or_default());
         Self(packed.into_boxed_slice())
@@ -51,7 +56,7 @@ impl Packed {
 
     /// The record.
     #[must_use]
-    #[inline]
+    #[inline(always)]
     pub fn record(&self) -> HeldRecord<'_> {
         let number = |bytes: &[u8], at: usize| {
             u64::from_le_bytes(bytes[at..at + 8].try_into().expect("eight bytes"))
@@ -83,11 +88,12 @@ impl Packed {
             *self = Self::new(key, record);
             return;
         }
-        let (mut head, rest) = self.0.split_at_mut(head_bytes(record));
-        lay_down_head(key, record, |bytes| {
-            head.split_off_mut(..bytes.len()).expect("the head fits").copy_from_slice(bytes);
-        });
-        rest[key.len()..].copy_from_slice(record.value.unwrap_or_default());
+        let head = head_of(key, record);
+        self.0[..SHORT_HEAD_BYTES].copy_from_slice(&head[..SHORT_HEAD_BYTES]);
+        if has_expiry(record) {
+            self.0[SHORT_HEAD_BYTES..LONG_HEAD_BYTES].copy_from_slice(&head[SHORT_HEAD_BYTES..]);
+        }
+        self.0[head_bytes(record) + key.len()..].copy_from_slice(record.value.unwrap_or_default());
     }
 
     /// Drops the value, which must be in memory. Returns its length.
@@ -110,21 +116,19 @@ impl Packed {
     }
 }
 
-/// Writes the parts of a packed record's head, in order.
-#[inline]
-fn lay_down_head(key: &[u8], record: RecordRef<'_>, mut write: impl FnMut(&[u8])) {
+/// The longer head of a packed record. The shorter one is its beginning.
+#[inline(always)]
+fn head_of(key: &[u8], record: RecordRef<'_>) -> [u8; LONG_HEAD_BYTES] {
     let Freshness { version, touched, expires } = record.freshness;
     let tombstone = if record.value.is_none() { IS_TOMBSTONE } else { 0 };
     let key_bytes = u32::try_from(key.len()).expect("keys are bounded at the door");
-    write(&[tombstone | if has_expiry(record) { HAS_EXPIRY } else { 0 }]);
-    write(&key_bytes.to_le_bytes());
-    write(&version.epoch.packed().to_le_bytes());
-    write(&version.stamp.0.to_le_bytes());
-    write(&version.node.0.to_le_bytes());
-    if has_expiry(record) {
-        write(&touched.0.to_le_bytes());
-        write(&expires.to_le_bytes());
-    }
+    let mut head = [0; LONG_HEAD_BYTES];
+    head[0] = tombstone | if has_expiry(record) { HAS_EXPIRY } else { 0 };
+    head[1..5].copy_from_slice(&key_bytes.to_le_bytes());
+    head[5..9].copy_from_slice(&version.epoch.packed().to_le_bytes());
+    let numbers = [version.stamp.0, version.node.0, touched.0, expires];
+    head[9..].copy_from_slice(numbers.map(u64::to_le_bytes).as_flattened());
+    head
 }
 
 fn packed_bytes(key: &[u8], record: RecordRef<'_>) -> usize {
