@@ -34,4 +34,17 @@ impl Entry {
     /// The default limit on a value.
     #[doc(hidden)]
     pub const VALUE_BYTES_MAX: usize = (64 << 20) + (4 << 10);
+
+    /// Puts it among `entries`, which are in key order, in place of any other under its key.
+    #[inline]
+    pub(crate) fn put_into(self, entries: &mut Vec<Self>) {
+        // Most commands write in that order.
+        if entries.last().is_none_or(|last| last.key < self.key) {
+            return entries.push(self);
+        }
+        match entries.binary_search_by(|other| other.key.cmp(&self.key)) {
+            Ok(at) => entries[at] = self,
+            Err(at) => entries.insert(at, self),
+        }
+    }
 }

@@ -560,11 +560,7 @@ impl Records<'_> {
 
     fn gather(&mut self, entry: Entry, stamp: Stamp) {
         self.effects.latest = self.effects.latest.max(stamp);
-        let writes = &mut self.effects.writes;
-        match writes.binary_search_by(|written| written.key.cmp(&entry.key)) {
-            Ok(at) => writes[at] = entry,
-            Err(at) => writes.insert(at, entry),
-        }
+        entry.put_into(&mut self.effects.writes);
     }
 
     fn overstep(&mut self) {

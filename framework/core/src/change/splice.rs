@@ -3,8 +3,8 @@
 //! A splice names the exact version that it is based on. An acceptor rebuilds the whole record **before it votes**, so nothing
 //! after that differs from a proposal of whole records. If it has another version, it asks for those.
 //!
-//! A splice is a digest of its base's freshness (8 bytes), and then pieces. A piece is three numbers (LEB128) and some bytes:
-//! where a range of the base begins, its length, and the number of new bytes that follow the range.
+//! A splice is a digest of its base's freshness (8 bytes), the length of its value, and then pieces. A piece is three numbers
+//! (LEB128, as is the length) and some bytes: where a range of the base begins, its length, and the number of new bytes that follow the range.
 
 use std::ops::Range;
 
@@ -25,8 +25,6 @@ const STRIDE: usize = WORD / 4;
 const BLOCK: usize = 256;
 /// The search for common ranges ends after so many different bytes, so a wholly new value costs little.
 const SEARCHED_BYTES_MAX: usize = 512;
-/// New bytes often resemble their neighbours, so a splice copies a few of the base twice. A rebuilt value has room for them.
-const REPEATED_BYTES: usize = 64;
 
 /// A batch as it travels.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,11 +53,12 @@ impl Splicing {
         self == Self::Always || self == Self::IfShorter && value.len() > SAVED_BYTES_MIN
     }
 
-    /// The splice that makes `value` of `base`, if it is worth sending.
+    /// The splice that makes `value` of `base`, if it is worth sending. It is put together in the buffer `splice`.
     pub(crate) fn splice(
         self,
         (freshness, base): (Freshness, &[u8]),
         value: &[u8],
+        splice: &mut Vec<u8>,
     ) -> Option<Bytes> {
         let bytes_max = match self {
             Self::Always => usize::MAX,
@@ -67,11 +66,15 @@ impl Splicing {
                 (value.len() / 2).min(value.len().checked_sub(SAVED_BYTES_MIN)?)
             }
         };
-        let mut splice = Vec::with_capacity(96);
+        splice.clear();
+        splice.reserve(BLOCK);
         splice.extend(digest(freshness));
+        put_number(splice, value.len());
         let (mut at, mut start, mut searched) = (0, 0, 0);
         while at < value.len() {
-            let copied = common(&base[start..], &value[at..]);
+            let (old, rest) = (&base[start..], &value[at..]);
+            // After an edit, all the rest is often the same.
+            let copied = if at > 0 && old == rest { rest.len() } else { common(old, rest) };
             let from = at + copied;
             let places = from..from + SEARCHED_BYTES_MAX.saturating_sub(searched);
             let (next_at, next_start) =
@@ -80,13 +83,13 @@ impl Splicing {
             if splice.len() + new.len() > bytes_max {
                 return None;
             }
-            put_number(&mut splice, start);
-            put_number(&mut splice, copied);
-            put_number(&mut splice, new.len());
+            put_number(splice, start);
+            put_number(splice, copied);
+            put_number(splice, new.len());
             splice.extend_from_slice(new);
             (at, start, searched) = (next_at, next_start, searched + new.len());
         }
-        Some(splice.into())
+        Some(Box::<[u8]>::from(&splice[..]).into())
     }
 }
 
@@ -102,16 +105,20 @@ impl Spliced {
         }
     }
 
-    /// The whole batch, given the value of each splice in order.
-    pub(crate) fn with_values(&self, values: Vec<Bytes>) -> Batch {
-        let whole = |(Entry { key, record }, value): (&Entry, _)| Entry {
-            key: key.clone(),
-            record: Record { freshness: record.freshness, value: Some(value) },
-        };
-        let mut batch = self.rest.clone();
-        batch.writes.extend(self.splices.iter().zip(values).map(whole));
-        batch.writes.sort_by(|one, other| one.key.cmp(&other.key));
-        batch
+    /// The whole batch, if `value_of` has the value of each splice.
+    pub(crate) fn whole(&self, value_of: impl Fn(&Entry) -> Option<Bytes>) -> Option<Batch> {
+        let Batch { writes: others, receipts, latest } = &self.rest;
+        let mut writes = Vec::with_capacity(others.len() + self.splices.len());
+        let mut others = others.iter().peekable();
+        for splice @ Entry { key, record } in &self.splices {
+            while let Some(other) = others.next_if(|other| other.key < *key) {
+                writes.push(other.clone());
+            }
+            let record = Record { freshness: record.freshness, value: Some(value_of(splice)?) };
+            writes.push(Entry { key: key.clone(), record });
+        }
+        writes.extend(others.cloned());
+        Some(Batch { writes, receipts: receipts.clone(), latest: *latest })
     }
 }
 
@@ -123,18 +130,19 @@ pub(crate) fn is_based_on(splice: &[u8], freshness: Freshness) -> bool {
 /// The value that `splice` makes of `base`; `None` if it does not fit, or has more than `bytes_max`.
 pub(crate) fn apply(splice: &[u8], base: &[u8], bytes_max: usize) -> Option<Bytes> {
     let mut rest = splice.get(size_of::<u64>()..)?;
-    let mut value = Vec::with_capacity(base.len() + rest.len() + REPEATED_BYTES);
+    let length = take_number(&mut rest).filter(|length| *length <= bytes_max)?;
+    let mut value = Vec::with_capacity(length);
     while !rest.is_empty() {
         let (start, copied, new) =
             (take_number(&mut rest)?, take_number(&mut rest)?, take_number(&mut rest)?);
         let (copied, new) = (base.get(start..)?.get(..copied)?, rest.split_off(..new)?);
-        if value.len() + copied.len() + new.len() > bytes_max {
+        if value.len() + copied.len() + new.len() > length {
             return None;
         }
         value.extend_from_slice(copied);
         value.extend_from_slice(new);
     }
-    Some(value.into())
+    (value.len() == length).then(|| value.into_boxed_slice().into())
 }
 
 fn digest(Freshness { version, touched, expires }: Freshness) -> [u8; 8] {
@@ -211,14 +219,15 @@ mod tests {
     }
 
     fn splice(splicing: Splicing, base: &[u8], value: &[u8]) -> Option<Bytes> {
-        splicing.splice((freshness(1), base), value)
+        splicing.splice((freshness(1), base), value, &mut Vec::new())
     }
 
     #[test]
     fn a_splice_keeps_its_bytes() {
         let value = [&page()[..200], b"new", &page()[200..]].concat();
         let splice = splice(Splicing::IfShorter, &page(), &value).unwrap();
-        let pieces = [&[0, 0xc8, 1, 4][..], b"new\0", &[0xc9, 1, 0x87, 0x0e, 0]].concat();
+        let pieces =
+            [&[0xd3, 0x0f, 0, 0xc8, 1, 4][..], b"new\0", &[0xc9, 1, 0x87, 0x0e, 0]].concat();
         assert_eq!(splice[8..], pieces);
         assert!(is_based_on(&splice, freshness(1)) && !is_based_on(&splice, freshness(2)));
     }
@@ -239,8 +248,14 @@ mod tests {
 
     #[test]
     fn a_splice_cannot_make_a_value_above_the_limit() {
-        let twice = [0, 0, 0, 0, 0, 0, 0, 0, 0, 4, 0, 0, 4, 0];
+        let twice = [0, 0, 0, 0, 0, 0, 0, 0, 8, 0, 4, 0, 0, 4, 0];
         assert_eq!([8, 7].map(|max| apply(&twice, b"base", max)), [Some("basebase".into()), None]);
+    }
+
+    #[test]
+    fn a_splice_whose_pieces_miss_its_length_is_refused() {
+        let of_length = |length| apply(&[0, 0, 0, 0, 0, 0, 0, 0, length, 0, 4, 0], b"base", 100);
+        assert_eq!([3, 4, 5].map(of_length), [None, Some("base".into()), None]);
     }
 
     #[test]

@@ -121,6 +121,7 @@ impl ReplicaStore {
     }
 
     /// Whether this replica may vote in the register for `n`, under the layout of `epoch`.
+    #[inline]
     pub(super) fn check_vote(
         &mut self,
         epoch: Epoch,
@@ -244,7 +245,7 @@ impl ReplicaStore {
             let base = base.value.filter(|_| splice::is_based_on(edits, base.freshness))?;
             splice::apply(edits, base, self.apps.record_limits().value_bytes_max)
         };
-        Some(batch.with_values(batch.splices.iter().map(value).collect::<Option<_>>()?))
+        batch.whole(value)
     }
 
     /// Applies the batch in `slot`, if this replica has accepted it.

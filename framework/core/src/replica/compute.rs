@@ -100,13 +100,20 @@ impl ReplicaStore {
 
     /// The splices for `writes`. Where values are evicted, an acceptor would often have to read the base from its disk.
     fn splices(&self, splicing: Splicing, writes: &[Entry]) -> Vec<Entry> {
-        let splice = |Entry { key, record }: &Entry| {
+        let (mut splices, mut buffer) = (Vec::new(), Vec::new());
+        let mut splice_of = |Entry { key, record }: &Entry| {
             let value = record.value.as_ref().filter(|value| splicing.tries(value))?;
             let base = self.table.get(key).filter(|_| !self.checkpointer.evicts)?.cached()?;
-            let value = Some(splicing.splice((base.freshness, base.value?), value)?);
-            Some(Entry { key: key.clone(), record: Record { freshness: record.freshness, value } })
+            splicing.splice((base.freshness, base.value?), value, &mut buffer)
         };
-        writes.iter().filter_map(splice).collect()
+        for (at, write) in writes.iter().enumerate() {
+            if let value @ Some(_) = splice_of(write) {
+                let record = Record { freshness: write.record.freshness, value };
+                splices.reserve(writes.len() - at);
+                splices.push(Entry { key: write.key.clone(), record });
+            }
+        }
+        splices
     }
 
     /// Runs one command, and adds its effects to `computed`. Returns its reply, and the bytes added.
@@ -155,15 +162,11 @@ impl ReplicaStore {
             }
             computed.check.reads.extend(reads);
         }
-        self.effects.writes.drain(..).for_each(|entry| overwrite(&mut computed.writes, entry));
+        match computed.writes.is_empty() {
+            true => computed.writes.append(&mut self.effects.writes),
+            false => self.effects.writes.drain(..).for_each(|it| it.put_into(&mut computed.writes)),
+        }
         self.effects.writes.shrink_to(BUFFERED_RECORDS_MAX);
         Ok((reply, bytes))
-    }
-}
-
-fn overwrite(writes: &mut Vec<Entry>, entry: Entry) {
-    match writes.binary_search_by(|written| written.key.cmp(&entry.key)) {
-        Ok(at) => writes[at] = entry,
-        Err(at) => writes.insert(at, entry),
     }
 }

@@ -199,6 +199,7 @@ impl ReplicaStore {
                 Err(Refusal::NotReady.into())
             }
             Effects { has_overstepped: true, .. } => Err(Refusal::BadCommand.into()),
+            _ if self.effects.writes.is_empty() => Ok(reply),
             _ if self.writes_what_cannot_travel() => Err(Refusal::BadCommand.into()),
             Effects { uses_reserve, .. } => {
                 let needed = if uses_reserve { Room::Reserve } else { Room::Free };
