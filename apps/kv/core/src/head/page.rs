@@ -13,6 +13,8 @@ const LEAF_ENTRIES_MAX: u64 = 128;
 /// A branch of this size is split, unless it has few children.
 const BRANCH_BYTES_MAX: usize = 1_024;
 const BRANCH_ENTRIES_MIN: usize = 4;
+/// The size of a stored [`Child`].
+const CHILD_BYTES: u8 = 24;
 
 /// A page. Bytes that are no entry end it, so a damaged one makes nothing panic.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -130,10 +132,19 @@ impl Page {
             let bytes = self.end().saturating_sub(1) as u64;
             return Weight { count: self.entries().count() as u64, bytes };
         }
-        self.entries().map(|it| it.child().weight).fold(Weight::default(), |sum, more| Weight {
+        let add = |sum: Weight, more: Weight| Weight {
             count: sum.count.saturating_add(more.count),
             bytes: sum.bytes.saturating_add(more.bytes),
-        })
+        };
+        // Each branch that is read is weighed, so the usual entries are not taken apart.
+        let (mut sum, mut rest) = (Weight::default(), self.entries().rest);
+        while let [key @ ..0x80, CHILD_BYTES, entry @ ..] = rest
+            && let Some(value) = entry.get(usize::from(*key)..)
+            && let Some((value, after)) = value.split_first_chunk::<{ CHILD_BYTES as usize }>()
+        {
+            (sum, rest) = (add(sum, Child::decode(value).weight), after);
+        }
+        Entries { rest, end: self.end() }.map(|it| it.child().weight).fold(sum, add)
     }
 
     /// Puts an entry in place of `span`, and returns its own.
@@ -296,17 +307,22 @@ impl Entry<'_> {
     /// The value of a branch's entry. A damaged one has the number zero, which no page has.
     #[inline]
     pub fn child(&self) -> Child {
-        match self.value.as_chunks() {
-            ([number, count, bytes], []) => {
-                let (count, bytes) = (u64::from_be_bytes(*count), u64::from_be_bytes(*bytes));
-                Child { number: u64::from_be_bytes(*number), weight: Weight { count, bytes } }
-            }
-            _ => Child::default(),
-        }
+        Child::decode(self.value)
     }
 }
 
 impl Child {
+    #[inline(always)]
+    fn decode(value: &[u8]) -> Self {
+        match value.as_chunks() {
+            ([number, count, bytes], []) => {
+                let (count, bytes) = (u64::from_be_bytes(*count), u64::from_be_bytes(*bytes));
+                Self { number: u64::from_be_bytes(*number), weight: Weight { count, bytes } }
+            }
+            _ => Self::default(),
+        }
+    }
+
     /// The same child when so many entries and bytes have been added below it.
     pub fn grown(self, count: i64, bytes: i64) -> Self {
         let count = self.weight.count.saturating_add_signed(count);

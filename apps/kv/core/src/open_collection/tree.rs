@@ -308,8 +308,10 @@ impl<'s> Tree<'s> {
         let Pages { held, freed, new, .. } = self.pages;
         let mut pages = Vec::with_capacity(held.len() + freed.len());
         pages.extend(held.into_changed().map(|(number, page)| (number, Some(page))));
-        pages.extend(freed.into_iter().map(|number| (number, None)));
-        pages.sort_unstable_by_key(|(number, page)| (*number, page.is_none()));
+        if !freed.is_empty() {
+            pages.extend(freed.into_iter().map(|number| (number, None)));
+            pages.sort_unstable_by_key(|(number, page)| (*number, page.is_none()));
+        }
         Writes { root: self.root, pages, next_number: new.end }
     }
 }

@@ -4,7 +4,7 @@ use ahash::{AHashMap, RandomState};
 
 use crate::head::page::Page;
 
-/// So many slots are found without the index. A command that goes down once needs no more, and so builds none.
+/// So many slots are searched without the index. A command that goes down once needs no more, and so builds none.
 const UNINDEXED_SLOTS: usize = 4;
 /// An index begins with room for the pages of a usual pipeline, since growing it hashes all of them again.
 const INDEXED_SLOTS_MIN: usize = 64;
@@ -63,12 +63,13 @@ impl Held {
     #[inline]
     pub fn insert(&mut self, number: u64, (page, has_changed): (Page, bool)) -> SlotId {
         let next = SlotId(self.slots.len());
-        let id = match self.unindexed(number) {
-            Some(id) => id,
-            None if next.0 < UNINDEXED_SLOTS => next,
-            None => {
+        let id = match self.slots.len() < UNINDEXED_SLOTS {
+            true => self.slot_of(number).unwrap_or(next),
+            false => {
                 if self.index.is_empty() {
+                    self.slots.reserve(INDEXED_SLOTS_MIN);
                     self.index.reserve(INDEXED_SLOTS_MIN);
+                    self.index.extend(self.slots.iter().map(|it| it.number).zip((0..).map(SlotId)));
                 }
                 *self.index.entry(number).or_insert(next)
             }
@@ -91,22 +92,23 @@ impl Held {
         Some((page, slot.has_changed))
     }
 
-    /// The pages that have changed, with their numbers.
-    pub fn into_changed(self) -> impl Iterator<Item = (u64, Page)> {
-        self.slots
+    /// The pages that have changed, in the order of their numbers.
+    pub fn into_changed(mut self) -> impl Iterator<Item = (u64, Page)> {
+        let changed = self.slots.iter().enumerate().filter(|(_, it)| it.has_changed);
+        let mut order = Vec::with_capacity(self.len);
+        order.extend(changed.map(|(at, it)| (it.number, at)));
+        order.sort_unstable_by_key(|(number, _)| *number);
+        order
             .into_iter()
-            .filter(|it| it.has_changed)
-            .filter_map(|it| Some((it.number, it.page?)))
+            .filter_map(move |(number, at)| Some((number, self.slots[at].page.take()?)))
     }
 
     #[inline]
     fn slot_of(&self, number: u64) -> Option<SlotId> {
-        self.unindexed(number).or_else(|| self.index.get(&number).copied())
-    }
-
-    #[inline]
-    fn unindexed(&self, number: u64) -> Option<SlotId> {
-        self.slots.iter().take(UNINDEXED_SLOTS).position(|it| it.number == number).map(SlotId)
+        match self.index.is_empty() {
+            true => self.slots.iter().position(|it| it.number == number).map(SlotId),
+            false => self.index.get(&number).copied(),
+        }
     }
 }
 
@@ -133,7 +135,7 @@ mod tests {
                 assert_eq!(held.len(), model.len());
             }
             let changed = model.into_iter().filter(|(_, it)| it.1).map(|(number, it)| (number, it.0));
-            assert!(BTreeMap::from_iter(held.into_changed()).into_iter().eq(changed));
+            assert!(held.into_changed().eq(changed));
         }
     }
 }
