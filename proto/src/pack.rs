@@ -13,7 +13,7 @@ mod large;
 
 use std::collections::VecDeque;
 
-use bytes::{Buf, BytesMut};
+use bytes::Bytes;
 use peer_ring_core::id::RequestId;
 use peer_ring_core::peer::{Body, Message, Response};
 use prost::Message as _;
@@ -33,10 +33,8 @@ use large::LargeMessage;
 const HEAD_BYTES: usize = 11;
 /// Bytes reserved in a frame for everything except its chunk or single message.
 const OVERHEAD_BYTES: usize = 64;
-/// The initial capacity of an open batch.
-const OPEN_BYTES: usize = 8 * 1024;
-/// So much room is made ahead at a time, since making it costs as much as writing a small message.
-const AHEAD_BYTES: usize = 1024;
+/// The buffer of the open batch is used again while it is no larger.
+const KEPT_BYTES_MAX: usize = 16 * 1024;
 /// The largest batch of several messages. A peer answers none of them until the whole batch has arrived.
 const BATCH_BYTES_MAX: usize = 64 * 1024;
 /// The in-flight notices are repeated after this many bytes of large messages.
@@ -83,7 +81,7 @@ pub struct Packer {
     /// A message up to this size is within all limits, and so are the records of its batch.
     unchecked_bytes_max: usize,
     /// The open batch, and room after it.
-    open: BytesMut,
+    open: Vec<u8>,
     open_bytes: usize,
     open_messages: usize,
     open_records: usize,
@@ -122,7 +120,7 @@ impl Packer {
             limits: *limits,
             version,
             is_compact: false,
-            open: BytesMut::new(),
+            open: Vec::new(),
             open_bytes: 0,
             open_messages: 0,
             open_records: 0,
@@ -170,6 +168,7 @@ impl Packer {
 
     /// Adds a message if it is compact and too small to exceed a limit, and there is room. Returns `false` if
     /// [`Packer::push`] must decide. The bytes are the same either way.
+    #[inline]
     #[must_use]
     pub fn try_push(&mut self, message: &Message) -> bool {
         let Some(compact) = Compact::of(message) else { return false };
@@ -233,18 +232,9 @@ impl Packer {
         let began = self.open_bytes.max(HEAD_BYTES);
         self.open_bytes = began + field_bytes;
         if self.open.len() < self.open_bytes + CHECKSUM_BYTES {
-            self.make_room();
+            self.open.resize(self.open_bytes + CHECKSUM_BYTES, 0);
         }
         put_head(&mut self.open[began..], field, bytes)
-    }
-
-    #[inline(never)]
-    fn make_room(&mut self) {
-        let wanted_bytes = self.open_bytes + AHEAD_BYTES;
-        if self.open.capacity() < wanted_bytes {
-            self.open.reserve(wanted_bytes.max(OPEN_BYTES) - self.open.len());
-        }
-        self.open.resize(wanted_bytes, 0);
     }
 
     /// The next frame to send, with whatever was added up to now.
@@ -345,9 +335,10 @@ impl Packer {
         if self.version.has_checksums() {
             checksum::put(&mut self.open[head_at..end]);
         }
-        let mut frame = self.open.split_to(end).freeze();
-        frame.advance(head_at);
-        RawFrame(frame)
+        RawFrame(match self.open.len() <= KEPT_BYTES_MAX {
+            true => Box::<[u8]>::from(&self.open[head_at..end]).into(),
+            false => Bytes::from(std::mem::take(&mut self.open)).slice(head_at..end),
+        })
     }
 }
 

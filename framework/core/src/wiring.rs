@@ -24,6 +24,7 @@ use crate::key::Partitions;
 use crate::peer::{Body, Message};
 
 /// Which actor of a node with `shards` shards takes a peer's message.
+#[inline(always)]
 #[must_use]
 pub fn actor_of(message: &Message, partitions: Partitions, shards: u8) -> ActorId {
     match &message.body {

@@ -7,6 +7,7 @@ mod callers;
 pub mod control_port;
 pub(crate) mod late;
 pub(crate) mod listeners;
+mod losses;
 mod peer_links;
 pub mod read_cache;
 pub mod replies;

@@ -19,7 +19,7 @@ use std::time::Duration;
 
 pub use message::{In, Out};
 
-use crate::actor::{Actor, Instant, Now, Outbox};
+use crate::actor::{Actor, Instant, Now, Outbox, earliest};
 use crate::handoff::transfer::{Counters, Page, Pages, Settings};
 use crate::id::{ActorId, Epoch, NodeId, PartitionId, RequestId, RequestIds, Seat};
 use crate::peer::Response;
@@ -373,8 +373,9 @@ impl Actor for Exchange {
 
     fn deadline(&self) -> Option<Instant> {
         let timeouts = self.pages.iter().map(|(_, page)| page.known);
-        let budget = self.pages.has_room().then(|| self.next_send_at()).flatten();
-        timeouts.chain(self.round_at).chain(self.pages.deadline(false)).chain(budget).min()
+        let may_send = !self.queue.is_empty() && self.pages.has_room();
+        let budget = may_send.then(|| self.next_send_at()).flatten();
+        earliest([timeouts.min(), self.round_at, self.pages.deadline(false), budget])
     }
 
     fn wake(&mut self, now: Now, out: &mut Outbox<Out>) {

@@ -201,12 +201,10 @@ where
         self.timer = earlier(self.timer, earlier(deadline, self.port.deadline()));
     }
 
-    #[inline]
+    #[inline(always)]
     fn step(&mut self, now: Now, input: A::In) {
         self.call(now, input);
-        if !self.out.is_empty() {
-            self.perform(now);
-        }
+        self.perform(now);
     }
 
     #[inline(always)]
@@ -244,9 +242,18 @@ where
     }
 
     /// Performs the actor's orders, and gives it their immediate results.
+    #[inline(always)]
     fn perform(&mut self, now: Now) {
+        if !self.out.is_empty() {
+            self.perform_all(now);
+        }
+    }
+
+    fn perform_all(&mut self, now: Now) {
         loop {
-            self.out.drain().for_each(|order| self.port.perform(now, order, &mut self.echo));
+            while let Some(order) = self.out.pop() {
+                self.port.perform(now, order, &mut self.echo);
+            }
             let Some(input) = self.echo.pop() else { return };
             self.call(now, input);
         }

@@ -59,11 +59,26 @@ impl PeerLinks {
     }
 
     /// Queues a message. Returns `false` if there is no link, or the link refuses it.
-    #[inline]
     pub fn queue(&mut self, to: Seat, message: Message, urgency: Urgency) -> bool {
-        let Ok(at) = self.find((to, message.lane())) else { return false };
+        self.queue_on((to, message.lane()), urgency, |outbound| outbound.queue(message))
+    }
+
+    /// The same by [`Outbound::try_queue`].
+    #[inline(always)]
+    pub fn try_queue(&mut self, to: Seat, message: &Message, urgency: Urgency) -> bool {
+        self.queue_on((to, message.lane()), urgency, |outbound| outbound.try_queue(message))
+    }
+
+    #[inline(always)]
+    fn queue_on(
+        &mut self,
+        key: (Seat, Lane),
+        urgency: Urgency,
+        queue: impl FnOnce(&Outbound) -> Option<usize>,
+    ) -> bool {
+        let Ok(at) = self.find(key) else { return false };
         let link = &mut self.links[at];
-        let Some(queued_bytes) = link.outbound.queue(message) else { return false };
+        let Some(queued_bytes) = queue(&link.outbound) else { return false };
         if link.urgency.is_none() {
             self.unflushed.push(at);
         }
@@ -108,7 +123,9 @@ impl PeerLinks {
 
     #[inline]
     fn find(&self, key: (Seat, Lane)) -> Result<usize, usize> {
-        self.links.binary_search_by_key(&key, |link| link.key)
+        // One number is compared without a branch.
+        let number = |(seat, lane): (Seat, Lane)| u128::from(seat.0) << 1 | lane as u128;
+        self.links.binary_search_by_key(&number(key), |link| number(link.key))
     }
 }
 

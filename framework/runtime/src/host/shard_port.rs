@@ -9,11 +9,9 @@ use futures::channel::oneshot;
 use peer_ring_core::actor::{Instant, Now, Outbox};
 use peer_ring_core::coordinator::Ask;
 use peer_ring_core::failure::Failure;
-use peer_ring_core::id::PartitionId;
 use peer_ring_core::id::{ActorId, CallerId, Seat};
 use peer_ring_core::peer::{Body, Lane, Message};
 use peer_ring_core::reconfiguration::node_status::{Progress, Report};
-use peer_ring_core::replica::Loss;
 use peer_ring_core::storage::{Load, Order};
 use peer_ring_core::wiring::{ControlIn, Shard, ShardIn, ShardOut, actor_of};
 use peer_ring_storage::WriteQueue;
@@ -24,6 +22,7 @@ use crate::host::app_panics::AppPanics;
 use crate::host::callers::Callers;
 use crate::host::control_port::ControlHost;
 use crate::host::listeners::Listeners;
+use crate::host::losses::{Rollbacks, log_loss};
 use crate::host::peer_links::{PeerLinks, Urgency};
 use crate::host::read_cache::{ReadCache, ReadCacheSettings};
 use crate::host::replies::{self, Replies};
@@ -107,7 +106,7 @@ pub struct ShardPort {
     order: Option<Order>,
     /// Whether the last order may still linger.
     is_lingering: bool,
-    rollback_logged_at: Option<Instant>,
+    rollbacks: Rollbacks,
     loads: Vec<Load>,
     /// The other end of messages within this node.
     home: Option<Home>,
@@ -157,7 +156,7 @@ impl ShardPort {
             desk,
             order: None,
             is_lingering: false,
-            rollback_logged_at: None,
+            rollbacks: Rollbacks::default(),
             loads: Vec::new(),
             home: None,
             local: Vec::new(),
@@ -213,7 +212,8 @@ impl ShardPort {
         Some(ShardIn::Stopping)
     }
 
-    #[inline(always)]
+    /// Sends a message that [`PeerLinks::try_queue`] has not taken.
+    #[inline(never)]
     fn send(&mut self, to: Seat, message: Message, urgency: Urgency, echo: &mut Outbox<ShardIn>) {
         if let Some(Home { shards, routing, .. }) = self.home.as_ref().filter(|it| it.seat == to) {
             let count = u8::try_from(shards.len()).expect("at most 254 shards");
@@ -244,9 +244,7 @@ impl ShardPort {
             None => self.local.push((to, vec![input])),
         }
     }
-}
 
-impl ShardPort {
     /// Admits a command with the rest of its timeout, or rejects it.
     #[inline]
     fn admit_command(
@@ -289,7 +287,7 @@ impl ShardPort {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn answer(&mut self, reply: ReplyTo, answer: CommandResult, hints: u8) {
         match reply {
             ReplyTo::Once(sender) => drop(sender.send((answer, hints))),
@@ -320,51 +318,6 @@ impl ShardPort {
             control.do_send(Inputs(vec![ControlIn::Shard { index: self.index, report }]));
         }
     }
-
-    /// A rollback hits all partitions, so one line a minute stands for them.
-    fn log_rollback(&mut self, now: Instant, partition: PartitionId) {
-        if self.rollback_logged_at.is_none_or(|at| now.since(at) >= Duration::from_secs(60)) {
-            self.rollback_logged_at = Some(now);
-            tracing::warn!(
-                %partition,
-                "the records do not fit what other nodes know, as after a disk was rolled back, here or at another node: recovering"
-            );
-        }
-    }
-}
-
-fn log_loss(partition: PartitionId, loss: Loss) {
-    match loss {
-        Loss::Undone(values) => tracing::error!(
-            %partition,
-            values,
-            "a majority of the owners is lost while this node was catching up: it goes back to its last whole state. \
-             With a data directory, the later values are in `records.set-aside`"
-        ),
-        Loss::Superseded(values) => tracing::error!(
-            %partition,
-            values,
-            "the partition has gone on without some records of this node, after a recovery or a switch to `agreed`, so \
-             they are dropped here. With a data directory, their values are in `records.set-aside`"
-        ),
-        Loss::Doubtful(values) => tracing::warn!(
-            %partition,
-            values,
-            "the partition has gone on without this node, and its owners may take older records of this node for deleted. \
-             With a data directory, a copy of their values is in `records.set-aside`"
-        ),
-        Loss::Undefined(values) => tracing::error!(
-            %partition,
-            values,
-            "the cluster has gone on without a namespace that this node had, so its records are dropped here. With a data \
-             directory, their values are in `records.set-aside`"
-        ),
-        Loss::Unchecked => tracing::error!(
-            %partition,
-            "a majority of the owners is lost, and this node may have only a part of some changes: the partition becomes \
-             suspect, and `peer-ring check` names the keys that may be torn"
-        ),
-    }
 }
 
 impl NodePort<Shard> for ShardPort {
@@ -375,12 +328,17 @@ impl NodePort<Shard> for ShardPort {
 
     #[inline]
     fn perform(&mut self, now: Now, order: ShardOut, echo: &mut Outbox<ShardIn>) {
+        let urgency =
+            if let ShardOut::SendSoon { .. } = order { Urgency::Soon } else { Urgency::Now };
         match order {
-            ShardOut::Send { to, message } => self.send(to, message, Urgency::Now, echo),
-            ShardOut::SendSoon { to, message } => self.send(to, message, Urgency::Soon, echo),
+            ShardOut::Send { to, ref message } | ShardOut::SendSoon { to, ref message }
+                if self.links.try_queue(to, message, urgency) => {}
+            ShardOut::Send { to, message } | ShardOut::SendSoon { to, message } => {
+                self.send(to, message, urgency, echo);
+            }
             ShardOut::Report(report) => self.tell(report),
             ShardOut::AppPanicked(panic) => self.panics.tell(now, &panic),
-            ShardOut::RolledBack(partition) => self.log_rollback(now.tick, partition),
+            ShardOut::RolledBack(partition) => self.rollbacks.log(now.tick, partition),
             ShardOut::Lost(partition, loss) => log_loss(partition, loss),
             ShardOut::Announce { app, records } => {
                 self.home.iter().for_each(|home| home.listeners.announce(app, &records));

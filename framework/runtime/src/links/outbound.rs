@@ -106,12 +106,22 @@ impl Outbound {
     }
 
     /// As [`Outbound::send`], but the message may stay until a [flush](Outbound::flush). Returns the bytes in the queue.
-    #[inline(always)]
     #[must_use]
     pub fn queue(&self, message: Message) -> Option<usize> {
+        self.queue_with(|queue| queue.push(message))
+    }
+
+    /// The same by [`Packer::try_push`], which moves no message. After `None`, [`Outbound::queue`] decides.
+    #[inline(always)]
+    #[must_use]
+    pub(crate) fn try_queue(&self, message: &Message) -> Option<usize> {
+        self.queue_with(|queue| queue.packer.try_push(message))
+    }
+
+    #[inline(always)]
+    fn queue_with(&self, push: impl FnOnce(&mut Queue) -> bool) -> Option<usize> {
         let mut queue = lock(&self.0.queue);
-        let is_queued =
-            !queue.is_closed && (queue.packer.try_push(&message) || queue.push(message));
+        let is_queued = !queue.is_closed && push(&mut queue);
         queue.sent += u64::from(is_queued);
         is_queued.then(|| queue.packer.pending_bytes())
     }
@@ -141,7 +151,6 @@ impl Outbound {
 
 impl Queue {
     /// Adds any message, or the refusal that stands for it. Returns whether it has.
-    #[inline(never)]
     fn push(&mut self, message: Message) -> bool {
         // An older sidecar would take it for another ring. Its link is about to be closed.
         let is_too_new = matches!(&message.body, Body::Ring(ring)

@@ -52,7 +52,7 @@ struct Reader<'a> {
     rest: &'a [u8],
 }
 
-impl Reader<'_> {
+impl<'a> Reader<'a> {
     #[inline(always)]
     fn whole<T>(
         mut self,
@@ -113,24 +113,25 @@ impl Reader<'_> {
     fn proposal(&mut self, slot: Slot, records_max: usize) -> Option<Step> {
         let previous = Previous::Slot(Slot { number: self.long()?, ..slot });
         let latest = Some(Stamp(self.long()?)).filter(|latest| *latest < Stamp::LIMIT)?;
-        let writes = self.list(records_max, Self::entry)?;
-        let splices = self.list(records_max - writes.len(), Self::entry)?;
+        let writes = self.entries(records_max)?;
+        let splices = self.entries(records_max - writes.len())?;
         let receipts = self.list(records_max - writes.len() - splices.len(), |from| {
             let (ticket, keep_ms) = (from.ticket()?, from.word()?);
-            Some(Receipt { ticket, reply: from.optional(Self::payload)?, keep_ms })
+            let reply = from.optional(Self::slice)?.map(|it| from.share(it));
+            Some(Receipt { ticket, reply, keep_ms })
         })?;
         proposal(slot, previous, Batch { writes, receipts, latest }, splices).ok()
     }
 
-    #[inline(always)]
-    fn entry(&mut self) -> Option<Entry> {
-        let version = self.version()?;
-        let rare = self.optional(|from| Some((Stamp(from.long()?), from.long()?)))?;
-        let (touched, expires) = rare.unwrap_or((Stamp::ZERO, 0));
-        let (key, value) = (self.payload()?, self.optional(Self::payload)?);
-        Some(Entry {
-            key,
-            record: Record { freshness: Freshness { version, touched, expires }, value },
+    fn entries(&mut self, count_max: usize) -> Option<Vec<Entry>> {
+        self.list(count_max, |from| {
+            let version = from.version()?;
+            let rare = from.optional(|from| Some((Stamp(from.long()?), from.long()?)))?;
+            let (touched, expires) = rare.unwrap_or((Stamp::ZERO, 0));
+            let (key, value) = (from.slice()?, from.optional(Self::slice)?);
+            let (key, value) = (from.share(key), value.map(|it| from.share(it)));
+            let freshness = Freshness { version, touched, expires };
+            Some(Entry { key, record: Record { freshness, value } })
         })
     }
 
@@ -191,7 +192,7 @@ impl Reader<'_> {
     fn list<T>(
         &mut self,
         count_max: usize,
-        read: impl Fn(&mut Self) -> Option<T>,
+        mut read: impl FnMut(&mut Self) -> Option<T>,
     ) -> Option<Vec<T>> {
         let count =
             Some(self.word()? as usize).filter(|it| *it <= count_max.min(self.rest.len()))?;
@@ -209,8 +210,20 @@ impl Reader<'_> {
 
     #[inline(always)]
     fn payload(&mut self) -> Option<Bytes> {
+        self.slice().map(|it| self.share(it))
+    }
+
+    /// The bytes of a payload, which need no clean-up if a later field is invalid.
+    #[inline(always)]
+    fn slice(&mut self) -> Option<&'a [u8]> {
         let length = self.word()? as usize;
-        Some(self.frame.slice_ref(self.rest.split_off(..length)?))
+        self.rest.split_off(..length)
+    }
+
+    #[inline(always)]
+    fn share(&self, part: &[u8]) -> Bytes {
+        let start = part.as_ptr().addr() - self.frame.as_ptr().addr();
+        self.frame.slice(start..start + part.len())
     }
 
     #[inline(always)]

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use peer_ring_core::change::{
     Batch, ChangeRequest, Previous, Query, QueryAnswer, QueryAnswers, QueryResult, ReadVote,
-    Receipt, Slot, Step, Ticket,
+    Receipt, Relayed, Slot, Step, Ticket,
 };
 use peer_ring_core::hlc::Stamp;
 use peer_ring_core::id::{Epoch, RequestId};
@@ -21,7 +21,7 @@ pub(crate) struct Compact<'m> {
 
 impl<'m> Compact<'m> {
     /// `None` if `message` is of another kind.
-    #[inline]
+    #[inline(always)]
     pub fn of(message: &'m Message) -> Option<Self> {
         let mut size = 0;
         write(message, &mut size)?;
@@ -79,6 +79,14 @@ trait Sink: Sized {
     ) -> &mut Self {
         match value {
             Some(value) => write(self.byte(true), value),
+            None => self.byte(false),
+        }
+    }
+
+    #[inline(always)]
+    fn optional_payload(&mut self, bytes: Option<&[u8]>) -> &mut Self {
+        match bytes {
+            Some(bytes) => self.byte(true).payload(bytes),
             None => self.byte(false),
         }
     }
@@ -179,9 +187,10 @@ fn write<S: Sink>(Message { epoch, body }: &Message, to: &mut S) -> Option<()> {
             to.fixed(timeout_ms.to_le_bytes()).optional(*until, |to, it| to.long(it.0));
             to.optional(*stamp, |to, it| to.version(it.version).byte(it.is_second));
             to.optional(*namespace, |to, it| to.long(it.0));
-            to.optional(change.as_ref(), |to, it| {
-                to.optional(it.ticket, S::ticket).byte(it.detours)
-            });
+            to.byte(change.is_some());
+            if let Some(Relayed { ticket, detours }) = change.as_deref() {
+                to.optional(*ticket, |to, it| to.ticket(it)).byte(*detours);
+            }
             to.payload(command);
         }
         Body::Request { request: Request::Execute(execute), .. } => {
@@ -223,12 +232,12 @@ fn proposal<S: Sink>(to: &mut S, Batch { writes, receipts, latest }: &Batch, spl
             let Freshness { version, touched, expires } = record.freshness;
             let rare = Some((touched, expires)).filter(|it| *it != (Stamp::ZERO, 0));
             to.version(version).optional(rare, |to, it| to.long(it.0.0).long(it.1));
-            to.payload(key).optional(record.value.as_deref(), S::payload);
+            to.payload(key).optional_payload(record.value.as_deref());
         }
     }
     to.count(receipts.len());
     for Receipt { ticket, reply, keep_ms } in receipts {
-        to.ticket(*ticket).fixed(keep_ms.to_le_bytes()).optional(reply.as_deref(), S::payload);
+        to.ticket(*ticket).fixed(keep_ms.to_le_bytes()).optional_payload(reply.as_deref());
     }
 }
 
@@ -237,9 +246,10 @@ fn queries(to: &mut impl Sink, list: &[Query]) {
     to.count(list.len());
     for Query { partition, n, epoch, command } in list {
         to.fixed(partition.0.to_le_bytes()).byte(*n).long(epoch.0);
-        to.optional(command.as_ref(), |to, (app, command)| {
-            to.fixed(app.0.to_le_bytes()).payload(command)
-        });
+        to.byte(command.is_some());
+        if let Some((app, command)) = command {
+            to.fixed(app.0.to_le_bytes()).payload(command);
+        }
     }
 }
 

@@ -21,7 +21,7 @@ use crate::wiring::shard::{Shard, Step};
 const FORWARD_TIMEOUT_MAX: Duration = Duration::from_secs(60);
 
 impl Shard {
-    #[inline]
+    #[inline(always)]
     pub(super) fn peer(
         &mut self,
         now: Now,

@@ -80,9 +80,7 @@ impl Shard {
         if !self.short_cut(now, &mut input, out) {
             self.coordinator.handle(now, input, &mut self.from_coordinator);
         }
-        if !self.from_coordinator.is_empty() {
-            self.route_coordinator(out);
-        }
+        self.route_coordinator(out);
     }
 
     pub(super) fn tell_replica(
@@ -144,7 +142,15 @@ impl Shard {
         }
     }
 
+    /// A short cut leaves nothing to route.
+    #[inline(always)]
     pub(super) fn route_coordinator(&mut self, out: &mut Outbox<ShardOut>) {
+        if !self.from_coordinator.is_empty() {
+            self.route_orders_of_coordinator(out);
+        }
+    }
+
+    fn route_orders_of_coordinator(&mut self, out: &mut Outbox<ShardOut>) {
         while let Some(order) = self.from_coordinator.pop() {
             match order {
                 coordinator::Out::Local { id, partition, request }

@@ -1,10 +1,10 @@
 //! Writes the frames of a plain connection: all that wait, in one system call.
 
 use std::future::poll_fn;
-use std::io;
+use std::io::{self, ErrorKind};
 use std::pin::{Pin, pin};
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
 use bytes::{Buf, Bytes};
 use futures::Stream;
@@ -22,6 +22,8 @@ const COPIED_BYTES_MAX: usize = 16 * 1024;
 #[derive(Default)]
 struct Gathered {
     copied: Vec<u8>,
+    /// How many of those are written.
+    written: usize,
     last: Option<Bytes>,
     /// The bytes that were gathered since the task last waited for frames.
     burst_bytes: usize,
@@ -35,30 +37,74 @@ pub(super) async fn write(
     frames: impl Stream<Item = Result<RawFrame, Status>>,
 ) -> io::Result<()> {
     let (mut frames, mut gathered) = (pin!(frames), Gathered::default());
-    while !gathered.has_ended {
-        poll_fn(|context| gathered.poll_fill(context, &flow, frames.as_mut())).await;
-        match gathered.last.take() {
-            Some(last) => socket.write_all_buf(&mut Buf::chain(&gathered.copied[..], last)).await?,
-            None => socket.write_all(&gathered.copied).await?,
+    let send = |context: &mut Context<'_>| {
+        // Once the frames have said in this poll that they will wake the task, they need not be asked again.
+        let mut has_more = true;
+        loop {
+            ready!(gathered.poll_write(context, &mut socket))?;
+            if gathered.has_ended {
+                return Poll::Ready(io::Result::Ok(()));
+            }
+            if !has_more {
+                gathered.burst_bytes = 0;
+                return Poll::Pending;
+            }
+            if gathered.burst_bytes >= BURST_BYTES_MAX {
+                gathered.burst_bytes = 0;
+                ready!(pin!(tokio::task::yield_now()).poll(context));
+            }
+            has_more = gathered.fill(context, &flow, frames.as_mut());
         }
-        socket.flush().await?;
-        gathered.copied.clear();
-        if gathered.burst_bytes >= BURST_BYTES_MAX {
-            gathered.burst_bytes = 0;
-            tokio::task::yield_now().await;
-        }
-    }
+    };
+    poll_fn(send).await?;
     socket.shutdown().await
 }
 
 impl Gathered {
+    /// Writes and flushes what is gathered.
+    #[inline]
+    fn poll_write(
+        &mut self,
+        context: &mut Context<'_>,
+        socket: &mut (impl AsyncWrite + Unpin),
+    ) -> Poll<io::Result<()>> {
+        if self.copied.is_empty() {
+            return Poll::Ready(Ok(()));
+        }
+        loop {
+            let mut rest = &self.copied[self.written..];
+            let count = match self.last.as_mut().filter(|last| !last.is_empty()) {
+                Some(last) => {
+                    ready!(pin!(socket.write_buf(&mut (&mut rest).chain(last))).poll(context))?
+                }
+                None if rest.is_empty() => break,
+                None => {
+                    let count = ready!(Pin::new(&mut *socket).poll_write(context, rest))?;
+                    rest.advance(count);
+                    count
+                }
+            };
+            if count == 0 {
+                return Poll::Ready(Err(ErrorKind::WriteZero.into()));
+            }
+            self.written = self.copied.len() - rest.len();
+        }
+        ready!(Pin::new(socket).poll_flush(context))?;
+        self.copied.clear();
+        (self.written, self.last) = (0, None);
+        Poll::Ready(Ok(()))
+    }
+
     /// Takes what may be sent now. A frame stays in its queue until then, where later messages can join or overtake it.
-    fn poll_fill(
+    ///
+    /// Returns whether more may be ready. Otherwise the task is woken: by the next frame, or by the credit that opens the window.
+    #[inline]
+    fn fill(
         &mut self,
         context: &mut Context<'_>,
         flow: &Flow,
         mut frames: Pin<&mut impl Stream<Item = Result<RawFrame, Status>>>,
-    ) -> Poll<()> {
+    ) -> bool {
         let Allowance { credit_bytes, room_bytes } = flow.allowance(context.waker());
         if let Some(bytes) = credit_bytes {
             // Only a peer that ignores the window is owed more than fits.
@@ -75,15 +121,14 @@ impl Gathered {
                 Poll::Pending => break,
             }
         }
-        if self.copied.is_empty() && !self.has_ended {
-            self.burst_bytes = 0;
-            return Poll::Pending;
+        if !self.copied.is_empty() {
+            self.burst_bytes += taken_bytes;
+            flow.note_sent(taken_bytes);
         }
-        self.burst_bytes += taken_bytes;
-        flow.note_sent(taken_bytes);
-        Poll::Ready(())
+        self.last.is_some()
     }
 
+    #[inline]
     fn add(&mut self, frame: Bytes) {
         let length = u32::try_from(frame.len()).ok().filter(|length| *length < CREDIT_BIT);
         self.copied.extend_from_slice(&header(length.expect("a frame is far below 2 GiB")));
