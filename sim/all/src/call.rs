@@ -1,6 +1,7 @@
 //! What the clients of a run ask.
 //!
-//! A call to the store is a Redis command, or several with `;` between them for a transaction. Some words stand for more:
+//! A call to the store is a Redis command, or several with `;` between them for a transaction, or with `|` for neighbours in a
+//! pipeline. Some words stand for more:
 //!
 //! | word | what is sent |
 //! |---|---|
@@ -31,7 +32,7 @@ pub(crate) const DROP: &str = "DROP";
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Call {
-    /// A Redis command, or a transaction. Two more commands do what the HTTP front offers: `ONCE key id` increments
+    /// A Redis command, a transaction or a pipeline. Two more commands do what the HTTP front offers: `ONCE key id` increments
     /// with a request id, and `HISTORY key` reads the values that the key has had. `DROP` drops the namespace of the keys
     /// with the letter `q`, and creates it again.
     Store(String),
@@ -42,7 +43,7 @@ pub enum Call {
 }
 
 /// The calls to the store, by feature. `@` is a hash tag, and `?` a small number.
-pub(crate) const FEATURES: [(&str, &[&str]); 13] = [
+pub(crate) const FEATURES: [(&str, &[&str]); 14] = [
     ("strings", &["SET @s1 #*", "SET @s2 #", "GET @s1", "GET @s2", "GETSET @s1 #", "SETNX @s2 #"]),
     (
         "several keys",
@@ -115,6 +116,17 @@ pub(crate) const FEATURES: [(&str, &[&str]); 13] = [
         ],
     ),
     (
+        "pipelines",
+        &[
+            "INCR @p | INCR @p | INCR @p",
+            "SET @p # | SETRANGE @p 100000000 x | INCR @p",
+            "GET @p",
+            "HSET @h f? #* | HSET @h g? #* | HDEL @h f? | HLEN @h",
+            "HGET @h f? | HGET @h g? | HLEN @h",
+            "RPUSH @l1 a#* | RPUSH @l1 b#* | LPOP @l1 | LPOP @l1",
+        ],
+    ),
+    (
         "scripts",
         &[
             "EVAL swap 2 @s1 @s2",
@@ -159,7 +171,7 @@ pub(crate) const FEATURES: [(&str, &[&str]); 13] = [
 ];
 
 /// What the last calls read of each hash tag.
-const AUDITS: [&str; 9] = [
+const AUDITS: [&str; 10] = [
     "MGET @s1 @s2",
     "GET @e1 ; HLEN @e2 ; HGETALL @e2",
     "HLEN @h ; HGETALL @h",
@@ -169,6 +181,7 @@ const AUDITS: [&str; 9] = [
     "GET @n",
     "ONCE @n 0",
     "ONCE @n 1",
+    "GET @p",
 ];
 
 impl Call {
@@ -180,6 +193,7 @@ impl Call {
         stream.shuffle(&mut features);
         features.retain(|at| match FEATURES.get(*at) {
             Some(("histories", _)) => settings.has_history,
+            Some(("pipelines", _)) => !settings.has_history,
             Some(("quotas" | "drops", _)) => settings.quota_bytes > 0,
             Some(("scripts", _)) => HAS_SCRIPTS,
             Some(_) | None => true,
@@ -241,7 +255,7 @@ pub(crate) fn commands(text: &str, id: u32, wall_ms: u64) -> Vec<Vec<String>> {
         Some(ms) => wall_ms.saturating_add(ms).to_string(),
         None => word.replace('#', &id.to_string()),
     };
-    text.split(" ; ").map(|command| command.split(' ').map(word).collect()).collect()
+    text.split([';', '|']).map(|command| command.split_whitespace().map(word).collect()).collect()
 }
 
 /// The object of a call; `None` for one that goes through all partitions.

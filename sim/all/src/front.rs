@@ -73,7 +73,12 @@ impl StoreCall {
                 let sent = |words: &Vec<String>| words.iter().map(|it| self.sent(it)).collect();
                 let commands: Vec<_> = commands.iter().map(sent).collect();
                 let terms = (&namespace, self.store.namespaces());
-                self.redis = Some(LoneRequest::begin(&commands, terms, state(asking)));
+                let begin = if self.text.contains('|') {
+                    LoneRequest::begin_run
+                } else {
+                    LoneRequest::begin
+                };
+                self.redis = Some(begin(&commands, terms, state(asking)));
                 return;
             }
         };

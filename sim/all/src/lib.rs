@@ -56,6 +56,8 @@ pub const BUGS: &[(&str, &[&str])] = &[
     ("request-id-has-no-position", &["panic"]),
     ("keys-of-a-tag-go-one-by-one", &[MODEL]),
     ("limit-keeps-earlier-writes", &[MODEL]),
+    ("limit-undoes-its-neighbours", &[MODEL]),
+    ("mark-is-a-reply", &[MODEL]),
     ("listings-are-merged", &[MODEL]),
     ("drop-clears-one-partition", &[MODEL]),
     ("earlier-generation-is-merged", &[MODEL, trees::NAME]),

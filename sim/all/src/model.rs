@@ -28,7 +28,7 @@ pub(crate) fn writes(commands: &[Vec<String>]) -> bool {
 }
 
 impl Model {
-    /// Runs one command, or several as a transaction.
+    /// Runs one command, or several as a transaction or a pipeline.
     pub fn run(&mut self, commands: &[Vec<String>]) -> Told {
         let is_stopped = |words: &Vec<String>| words[0] == "EVAL" && words[1] == "stop";
         let mut run = |words: &Vec<String>| {
@@ -89,6 +89,8 @@ impl Model {
                 flag(self.has(key))
             }
             ["INCR", key] => Told::word(self.increment(key)),
+            // The value would be too large. In a pipeline, that stops only this command.
+            ["SETRANGE", ..] => Told::Error("TOOLARGE".to_owned()),
             ["ONCE", key, id] => {
                 let first = self.ids.get(id).copied().unwrap_or_else(|| self.increment(key));
                 self.ids.insert(id.to_owned(), first);

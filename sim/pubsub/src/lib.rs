@@ -61,6 +61,7 @@ pub const BUGS: &[(&str, &[&str])] = &[
     ("stream-is-not-resent", &[DELIVERY]),
     ("slow-subscriber-is-skipped", &[DELIVERY]),
     ("delete-is-not-logged", &[MISSED]),
+    ("plain-write-is-not-logged", &[MISSED]),
     ("page-skips-its-rest", &[MISSED]),
     ("page-ends-within-a-command", &[MISSED]),
     ("cursor-from-the-clock", &[MISSED]),

@@ -267,7 +267,7 @@ impl<N: SessionNode> Session<N> {
             scripts: &self.store.scripts,
             allows_flush: self.store.allows_flush,
             namespace: &self.namespace,
-            wall: self.wall(),
+            wall: &self.wall,
             node: &self.asking.node,
         }
     }
@@ -308,7 +308,8 @@ impl<N: SessionNode> Session<N> {
         if at == 0
             && let Job::Single(format, None) = place.job
         {
-            let (start, wall) = (self.state.output.len(), self.wall());
+            let start = self.state.output.len();
+            let wall = || *self.wall.get_or_init(|| self.asking.node.wall());
             let outcome = format.write(&answer, wall, &mut self.state.writer());
             if outcome != Outcome::Done {
                 self.state.front.errors.count(&self.state.output[start..]);

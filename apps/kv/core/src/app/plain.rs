@@ -10,6 +10,7 @@ mod tests;
 use bytes::Bytes;
 use peer_ring_core::actor::Wall;
 use peer_ring_core::app::Records;
+use peer_ring_core::planted;
 use peer_ring_core::record::Version;
 
 use super::{Action, Command, Expiry, Found, Kv, Quorum, Reply, record_key};
@@ -105,7 +106,11 @@ impl Kv {
             PlainAction::Get { key } => Some(get(records, &record_key(namespace, key)).encode()),
             PlainAction::Put { key, value, expires } => {
                 if namespaces.is_closed(namespace)
-                    || namespaces.history(namespace).is_some()
+                    || planted!(
+                        "plain-write-is-not-logged",
+                        namespaces.history(namespace).is_some(),
+                        false
+                    )
                     || is_reserved(key, value)
                 {
                     return None;

@@ -96,6 +96,10 @@ impl Program {
                                     published: Vec::new(),
                                 };
                             }
+                            Err(error) if planted!("limit-undoes-its-neighbours") => {
+                                runner.keys.records.discard_writes();
+                                error.into()
+                            }
                             reply => reply.unwrap_or_else(Value::from),
                         };
                         room = room.saturating_sub(reply.bytes());

@@ -108,7 +108,12 @@ impl Job {
     }
 
     /// Writes the reply if it is ready. Returns the outcome if it still needs to be counted.
-    pub fn write(self, wall: Wall, protocol: Protocol, output: &mut BytesMut) -> Option<Outcome> {
+    pub fn write(
+        self,
+        wall: impl FnOnce() -> Wall,
+        protocol: Protocol,
+        output: &mut BytesMut,
+    ) -> Option<Outcome> {
         match self {
             Self::Answered(bytes) => {
                 output.extend_from_slice(&bytes);

@@ -1,4 +1,4 @@
-//! One request or transaction, run as a session runs it, but without a connection or a runtime. It is for the simulator.
+//! One request, transaction or [run](super::run), served as a session serves it, but without a connection or a runtime. It is for the simulator.
 
 use bytes::{Bytes, BytesMut};
 use peer_ring_core::actor::Wall;
@@ -11,13 +11,16 @@ use super::exec::Exec;
 use super::job::{Job, MultiCommandRequest, RequestPlan};
 use super::node::{RequestContext, SessionNode};
 use super::parse::{Obstacle, ParseContext, parse};
-use super::reply_format::write_reply;
+use super::reply_format::{ReplyFormat, write_reply};
+use super::run;
 use super::scripts::Scripts;
 use super::tag::Tag;
 use super::terms::NamespaceTerms;
 use crate::app::{Command, Reply};
 use crate::namespace::{Namespace, Namespaces};
 use crate::redis::command::find;
+use crate::redis::row::Row;
+use crate::redis::{Op, position};
 
 /// Whether this build runs scripts.
 pub const HAS_SCRIPTS: bool = cfg!(feature = "lua");
@@ -42,6 +45,8 @@ impl NodeState {
 pub struct LoneRequest {
     asking: RequestContext<Node>,
     job: Job,
+    /// The number of commands, if they are a run.
+    run: Option<usize>,
 }
 
 struct Node {
@@ -57,8 +62,36 @@ impl LoneRequest {
     #[must_use]
     pub fn begin(
         commands: &[Vec<Bytes>],
+        terms: (&Namespace, &Namespaces),
+        state: NodeState,
+    ) -> Self {
+        Self::planned(terms, state, |context| plan(commands, context))
+    }
+
+    /// Begins several commands with one hash tag as a run. Unless that fails as a whole, the reply is an array of theirs.
+    ///
+    /// # Panics
+    /// As [`LoneRequest::begin`], and if a front would refuse one of them.
+    #[must_use]
+    pub fn begin_run(
+        commands: &[Vec<Bytes>],
+        terms: (&Namespace, &Namespaces),
+        state: NodeState,
+    ) -> Self {
+        let request = Self::planned(terms, state, |context| {
+            let ops = commands.iter().map(|it| read(it)).map(|it| context.queued_op(it.0, &it.1));
+            let ops: Vec<_> = ops.collect::<Result<_, _>>().expect("a run has valid commands");
+            let program =
+                context.program(position(ops.iter().flat_map(Op::keys))?, ops, Vec::new())?;
+            Ok(RequestPlan::Single(ReplyFormat::Ran, run::sealed(program).1))
+        });
+        Self { run: Some(commands.len()), ..request }
+    }
+
+    fn planned(
         (namespace, namespaces): (&Namespace, &Namespaces),
         state: NodeState,
+        plan: impl FnOnce(&ParseContext<'_>) -> Result<RequestPlan, Obstacle>,
     ) -> Self {
         let (limits, scripts) = (Limits::default(), Scripts::default());
         let node = Node { state, asked: Vec::new() };
@@ -68,10 +101,10 @@ impl LoneRequest {
             scripts: &scripts,
             allows_flush: true,
             namespace: &terms,
-            wall: state.wall,
+            wall: &state.wall.into(),
             node: &node,
         };
-        let plan = plan(commands, &context);
+        let plan = plan(&context);
         let mut asking = RequestContext::new(node, namespace.clone(), limits);
         asking.has_history = terms.has_history;
         let (mut requests, mut output) = (asking.for_request(0, 0), BytesMut::new());
@@ -98,7 +131,7 @@ impl LoneRequest {
                 None
             }
         };
-        Self { asking, job: job.unwrap_or_else(|| Job::Answered(output.freeze())) }
+        Self { asking, job: job.unwrap_or_else(|| Job::Answered(output.freeze())), run: None }
     }
 
     /// The commands that are to be sent now, each with its tag.
@@ -110,6 +143,16 @@ impl LoneRequest {
     pub fn answer(&mut self, tag: u64, answer: Result<Reply, Failure>, state: NodeState) {
         self.asking.node.state = state;
         self.asking.answered(Tag(tag), &answer);
+        if let Some(count) = self.run.filter(|_| answer.is_ok()) {
+            let mut output = BytesMut::new();
+            let writer = &mut Writer::new(&mut output, Protocol::default());
+            writer.array(count);
+            run::share_out(answer, count, |it| {
+                _ = ReplyFormat::Ran.write(&it, || state.wall, writer)
+            });
+            self.job = Job::Answered(output.freeze());
+            return;
+        }
         self.job.answer(Tag(tag).part(), answer, &mut self.asking.for_request(0, 0));
     }
 
@@ -120,17 +163,18 @@ impl LoneRequest {
             .is_done()
             .then(|| std::mem::replace(&mut self.job, Job::Answered(Bytes::new())))?;
         let mut output = BytesMut::new();
-        job.write(self.asking.node.wall(), Protocol::default(), &mut output);
+        job.write(|| self.asking.node.wall(), Protocol::default(), &mut output);
         Some(output.freeze())
     }
 }
 
+fn read(words: &[Bytes]) -> (&'static Row, Request) {
+    let request = Request::of(words).expect("a command has a name");
+    (find(request.name()).expect("the command is known"), request)
+}
+
 fn plan(commands: &[Vec<Bytes>], context: &ParseContext<'_>) -> Result<RequestPlan, Obstacle> {
-    let read = |words: &Vec<Bytes>| {
-        let request = Request::of(words).expect("a command has a name");
-        (find(request.name()).expect("the command is known"), request)
-    };
-    match &commands.iter().map(read).collect::<Vec<_>>()[..] {
+    match &commands.iter().map(|it| read(it)).collect::<Vec<_>>()[..] {
         [(row, request)] => Ok(parse(row, request, context)?.expect("it involves the store")),
         several => {
             let ops = several.iter().map(|(row, request)| context.queued_op(row, request));

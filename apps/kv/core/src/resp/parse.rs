@@ -1,5 +1,7 @@
 //! Interprets a request to the store: checks its sizes, and chooses the commands that serve it.
 
+use std::cell::OnceCell;
+
 use peer_ring_core::actor::Wall;
 use peer_ring_core::failure::Failure;
 use peer_ring_core::key::{Key, Partitions};
@@ -40,7 +42,8 @@ pub struct ParseContext<'a> {
     pub scripts: &'a Scripts,
     pub allows_flush: bool,
     pub namespace: &'a NamespaceTerms,
-    pub wall: Wall,
+    /// The time of this turn, once something has needed it.
+    pub wall: &'a OnceCell<Wall>,
     pub node: &'a dyn SessionNode,
 }
 
@@ -130,7 +133,7 @@ impl ParseContext<'_> {
     #[inline]
     pub fn op(&self, row: &'static Row, request: &Request) -> Result<Option<Op>, CommandError> {
         let (scripts, input) =
-            (self.scripts, Input { row, source: Source::Client(request), wall: self.wall });
+            (self.scripts, Input { row, source: Source::Client(request), wall: self.wall() });
         let Handler::Script(command) = row.handler else { return input.op() };
         let call = match command {
             ScriptCommand::BySource => {
@@ -189,7 +192,7 @@ impl ParseContext<'_> {
                 RequestPlan::Single(ReplyFormat::Ok, Action::Put { key, value, expires })
             }
             Op::Say(reply) => RequestPlan::Known(reply),
-            op => match Chain::of(&op, self.fresh(), self.wall)
+            op => match Chain::of(&op, self.fresh(), self.wall())
                 .filter(|_| self.namespace.is_weak || self.node.has_old_wire())
             {
                 Some(chain) => many(MultiCommandRequest::Chain(chain)),
@@ -208,16 +211,21 @@ impl ParseContext<'_> {
         ops: Vec<Op>,
         watched: Vec<Watched>,
     ) -> Result<Program, CommandError> {
-        let position = position.unwrap_or_else(|| Key::new(&self.wall.0.to_be_bytes()).position());
+        let position =
+            position.unwrap_or_else(|| Key::new(&self.wall().0.to_be_bytes()).position());
         let (sizes, ttl_ms) = (self.limits.sizes(), self.namespace.settings.ttl_ms);
         let program = Program { position, watched, ops, sizes, ttl_ms };
         program.check_size()?;
         Ok(program)
     }
 
+    fn wall(&self) -> Wall {
+        *self.wall.get_or_init(|| self.node.wall())
+    }
+
     /// The expiry time of a value for which a command names none.
     fn fresh(&self) -> Option<Expiry> {
-        Ttl::Namespace.expiry(&self.namespace.settings, self.wall)
+        Ttl::Namespace.expiry(&self.namespace.settings, self.wall())
     }
 }
 

@@ -30,7 +30,12 @@ pub enum ReplyFormat {
 impl ReplyFormat {
     /// Writes the reply.
     #[inline]
-    pub fn write(self, answer: &StoreResult, wall: Wall, writer: &mut Writer<'_>) -> Outcome {
+    pub fn write(
+        self,
+        answer: &StoreResult,
+        wall: impl FnOnce() -> Wall,
+        writer: &mut Writer<'_>,
+    ) -> Outcome {
         match (self, answer) {
             (Self::Ok, Ok(Reply::Done { .. })) => writer.ok(),
             (Self::Existed, Ok(Reply::Done { existed, .. })) => writer.integer((*existed).into()),
@@ -40,7 +45,7 @@ impl ReplyFormat {
                 write_value(found.as_ref().map(|found| &found.value[..]), writer);
             }
             (Self::Found(query), Ok(Reply::Value(found))) => {
-                return write_reply(&query.answer(found.as_ref(), wall), writer);
+                return write_reply(&query.answer(found.as_ref(), wall()), writer);
             }
             (Self::Ran, Ok(Reply::Redis(Some(replies)))) if replies.len() == 1 => {
                 return write_reply(&replies[0], writer);

@@ -37,7 +37,8 @@ impl<N: SessionNode> Session<N> {
         self.asking.flow.release(place.job.held_bytes());
         let job = std::mem::replace(&mut place.job, Job::Answered(Bytes::new()));
         let start = self.state.output.len();
-        let outcome = job.write(self.wall(), self.state.protocol, &mut self.state.output);
+        let wall = || *self.wall.get_or_init(|| self.asking.node.wall());
+        let outcome = job.write(wall, self.state.protocol, &mut self.state.output);
         if outcome.is_some_and(|outcome| outcome != Outcome::Done) {
             self.state.front.errors.count(&self.state.output[start..]);
         }

@@ -17,11 +17,12 @@ use peer_ring_kv_core::resp::node::SessionNode;
 use peer_ring_kv_core::resp::parse::Obstacle;
 use peer_ring_kv_core::resp::refusal::RequestRefusal;
 use peer_ring_kv_core::resp::reply_format::{ReplyFormat, StoreResult, write_reply};
+use peer_ring_kv_core::resp::run;
 
 use super::{NextAction, QueuedRequest, Session};
 use crate::app::{Action, Publishing, Reply};
 use crate::redis::row::{Handler, Row};
-use crate::redis::{KeyOp, Op, PIPELINE, Program, SetOp, Value, Words, position};
+use crate::redis::{KeyOp, Op, Program, SetOp, Value, Words, position};
 use crate::rejection::Rejection;
 use crate::resp::attempts::Attempts;
 
@@ -161,39 +162,23 @@ impl<N: SessionNode> Session<N> {
     /// Sends the run, if there is one. The part of its tag is its length.
     #[inline]
     pub(in crate::resp) fn send_run(&mut self) {
-        if let Some(Run { sequence, mut program, .. }) = self.run.take() {
-            let count = program.ops.len() as u32;
-            if count > 1 && !program.ops.iter().all(|op| matches!(op, Op::Collection(_))) {
-                program.ops.insert(0, Op::Say(PIPELINE));
-            }
-            let mut requests = self.asking.for_request(sequence, self.state.output.len());
-            requests.ask(count, Action::Redis(program.into()));
+        if let Some(Run { sequence, program, .. }) = self.run.take() {
+            let (count, action) = run::sealed(program);
+            self.asking.for_request(sequence, self.state.output.len()).ask(count, action);
         }
     }
 
     /// Shares out the answer to a run of `count` commands, the first of which has this place in the queue.
     pub(super) fn answer_run(&mut self, at: usize, count: usize, answer: StoreResult) {
-        match answer {
-            Ok(Reply::Redis(Some(replies))) if (count..=count + 1).contains(&replies.len()) => {
-                // The first may be that of the mark.
-                let marks = replies.len() - count;
-                let own = |reply| Ok(Reply::Redis(Some(vec![reply])));
-                self.answer_each(at, replies.into_iter().skip(marks).map(own));
-            }
-            other => self.answer_each(at, std::iter::repeat_n(other, count)),
-        }
-    }
-
-    /// Gives one answer to each open request from this place in the queue on.
-    fn answer_each(&mut self, at: usize, answers: impl Iterator<Item = StoreResult>) {
         // Between them lie only requests that were refused.
-        let places = self.queue.range_mut(at..).filter(|it| !it.job.is_done());
+        let mut places = self.queue.range_mut(at..).filter(|it| !it.job.is_done());
         let mut requests = self.asking.for_request(self.first, self.state.output.len());
-        for (place, answer) in places.zip(answers) {
+        run::share_out(answer, count, |answer| {
+            let place = places.next().expect("each command of a run has a request");
             let only_reads = super::is_read(place.command);
             let answer = answer.map_err(|it| if only_reads { it.without_effect() } else { it });
             _ = place.job.answer(0, answer, &mut requests);
-        }
+        });
         self.write_known();
     }
 
