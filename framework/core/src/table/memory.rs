@@ -129,15 +129,13 @@ impl MemoryTable {
     /// The last block is tried first: the keys of a batch are in order, and a write often follows a read of its key.
     #[inline]
     fn locate(&self, tag: Tag, key: &[u8]) -> (usize, Option<usize>) {
-        let (mut at, mut is_guess) = (self.recent.get().min(self.bounds.len()), true);
-        loop {
-            let index = self.blocks[at].find(tag, key);
-            if index.is_some() || !is_guess {
-                return (at, index);
-            }
-            (at, is_guess) = (self.block_of(key), false);
-            self.recent.set(at);
+        let recent = self.recent.get();
+        if let Some(index) = self.blocks.get(recent).and_then(|block| block.find(tag, key)) {
+            return (recent, Some(index));
         }
+        let at = self.block_of(key);
+        self.recent.set(at);
+        (at, if at == recent { None } else { self.blocks[at].find(tag, key) })
     }
 
     fn insert(&mut self, mut at: usize, tag: Tag, packed: Packed) {

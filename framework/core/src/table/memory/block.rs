@@ -215,7 +215,7 @@ impl Block {
     #[inline(always)]
     pub fn find(&self, tag: Tag, key: &[u8]) -> Option<usize> {
         let has_key = |at| self.records.get(at).is_some_and(|held: &Packed| held.key() == key);
-        self.tags.find(self.records.len(), tag, has_key)
+        self.tags.find(tag, has_key)
     }
 }
 

@@ -1,9 +1,11 @@
 //! The tags of a block's records.
 //!
-//! A tag is 16 bits of its key's hash. Their low bytes are contiguous, so a search scans them all in one cache line, eight at a
-//! time. It then rarely touches any record but the right one, however similar the keys are.
+//! A tag is 16 bits of its key's hash. Their low bytes are contiguous, so a search scans them all in a few
+//! vector instructions. It then rarely touches any record but the right one, however similar the keys are.
 
 use std::ops::Range;
+
+use memchr::memchr;
 
 use crate::table::memory::block::BLOCK_RECORDS_MAX;
 use crate::table::tree::path_of;
@@ -56,24 +58,16 @@ impl Tags {
         self.high.copy_within(range, to);
     }
 
-    /// The first index with this tag for which `is_it` holds. It may be asked about a few others, also beyond `count`.
+    /// The first index with this tag for which `is_it` holds. That may lie beyond the last record.
     #[inline(always)]
-    pub fn find(&self, count: usize, tag: Tag, is_it: impl Fn(usize) -> bool) -> Option<usize> {
-        const ONES: u64 = 0x0101_0101_0101_0101;
-        let wanted = ONES * u64::from(tag.0[0]);
-        let words = &self.low.as_chunks().0[..count.min(BLOCK_RECORDS_MAX).div_ceil(8)];
-        let (mut next, mut marks) = (0, 0);
+    pub fn find(&self, Tag([low, high]): Tag, is_it: impl Fn(usize) -> bool) -> Option<usize> {
+        let mut from = 0;
         loop {
-            while marks == 0 {
-                // That may mark a wrong one too, but misses none.
-                let others = u64::from_le_bytes(*words.get(next)?) ^ wanted;
-                (next, marks) = (next + 1, others.wrapping_sub(ONES) & !others & (ONES << 7));
-            }
-            let at = (next - 1) * 8 + marks.trailing_zeros() as usize / 8;
-            if self.high.get(at) == Some(&tag.0[1]) && is_it(at) {
+            let at = from + memchr(low, &self.low[from..])?;
+            if self.high[at] == high && is_it(at) {
                 return Some(at);
             }
-            marks &= marks - 1;
+            from = at + 1;
         }
     }
 }
@@ -93,8 +87,8 @@ mod tests {
             all.iter().enumerate().for_each(|(at, tag)| tags.set(at, *tag));
             for (at, tag) in all.iter().enumerate() {
                 let first = all.iter().position(|other| other == tag);
-                assert_eq!(tags.find(all.len(), *tag, |_| true), first);
-                assert_eq!(tags.find(all.len(), *tag, |other| other == at), Some(at));
+                assert_eq!(tags.find(*tag, |_| true), first);
+                assert_eq!(tags.find(*tag, |other| other == at), Some(at));
             }
         }
     }
