@@ -96,5 +96,9 @@ pub fn call(
         return Err(CommandError::TooManyKeys);
     }
     let (keys, arguments) = (words.all(3..3 + count), words.all(3 + count..words.count()));
-    Ok(Call { source: source()?, keys, arguments, may_write: words.row.writes() })
+    let (source, may_write) = (source()?, words.row.writes());
+    // A script that says that it only reads is a query too.
+    #[cfg(feature = "lua")]
+    let may_write = may_write && !matches!(super::script::may_write(&source), Ok(false));
+    Ok(Call { source, keys, arguments, may_write })
 }

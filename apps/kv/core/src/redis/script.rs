@@ -71,7 +71,7 @@ pub(crate) fn check(source: &[u8]) -> Result<(), Value> {
 }
 
 /// Whether a script may write, by the flags in a first line such as `#!lua flags=no-writes`.
-fn may_write(source: &[u8]) -> Result<bool, Value> {
+pub(super) fn may_write(source: &[u8]) -> Result<bool, Value> {
     let Some(rest) = source.strip_prefix(b"#!") else {
         return Ok(true);
     };

@@ -294,3 +294,17 @@ fn without_a_ring_there_is_nothing_to_go_through() {
     world.types("DBSIZE").types("SCAN 0");
     assert_eq!(world.told().matches("-LOADING").count(), 2);
 }
+
+#[test]
+#[cfg(feature = "lua")]
+fn a_script_that_says_that_it_only_reads_is_a_query() {
+    for (flag, only_reads) in [("no-writes", true), ("allow-oom", false)] {
+        let (mut world, source) = (World::with_changes(), format!("#!lua flags={flag}\nreturn 1"));
+        let words = ["EVAL", &source, "1", "k"].map(|it| Bytes::from(it.to_owned()));
+        let asked = world.sends(Request::of(&words).unwrap()).asked();
+        assert!(
+            matches!(&asked[..], [Action::Redis(it)] if it.only_reads() == only_reads),
+            "{flag}"
+        );
+    }
+}
