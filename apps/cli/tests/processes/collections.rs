@@ -280,6 +280,12 @@ fn a_namespace_at_its_limit_takes_no_more_jobs_and_can_be_drained() {
         true
     );
     assert_eq!(redis.ask("LMOVE {t}l {t}doing LEFT LEFT").len(), 9_000);
+    // A refused neighbour in a pipeline stops neither a pop nor a read. Those join it once replies have been small.
+    (0..50).for_each(|_| _ = redis.ask("LLEN {t}doing"));
+    let told =
+        redis.send("LLEN {t}doing\r\nRPUSH {t}done e\r\nLPOP {t}doing\r\nLLEN {t}doing").take(4);
+    assert!(told[1].starts_with("-OOM"), "{}", told[1]);
+    assert_eq!((&*told[0], told[2].len(), &*told[3]), (":1", 9_000, ":0"));
 }
 
 #[test]

@@ -40,6 +40,7 @@ use peer_ring_kv_core::resp::node::{RequestContext, SessionNode};
 use peer_ring_kv_core::resp::parse::{Obstacle, ParseContext, parse};
 use peer_ring_kv_core::resp::refusal::RequestRefusal;
 use peer_ring_kv_core::resp::reply_format::{ReplyFormat, StoreResult, write_reply};
+use peer_ring_kv_core::resp::run::SentRun;
 use peer_ring_kv_core::resp::tag::{ReadKind, Tag};
 use peer_ring_kv_core::resp::terms::NamespaceTerms;
 use peer_ring_kv_core::resp::transaction::Transaction;
@@ -67,6 +68,8 @@ pub(super) struct Session<N> {
     is_exception: bool,
     queue: VecDeque<QueuedRequest>,
     run: Option<Run>,
+    /// The runs in flight, each with the number of its first open request.
+    sent_runs: VecDeque<(u64, SentRun)>,
     /// Whether the request that starts has had to wait for another on its key.
     has_waited: bool,
     /// The number of the request at the front of the queue, counted from the connection's start.
@@ -113,6 +116,7 @@ impl<N: SessionNode> Session<N> {
             is_exception: false,
             queue: VecDeque::new(),
             run: None,
+            sent_runs: VecDeque::new(),
             has_waited: false,
             first: 0,
             is_held_back: false,
@@ -299,7 +303,7 @@ impl<N: SessionNode> Session<N> {
         let is_last = at + 1 == self.queue.len();
         let place = self.queue.get_mut(at).expect("a request waits for all its answers");
         if tag.part() > 1 && matches!(place.job, Job::Single(..)) {
-            return self.answer_run(at, tag.part() as usize, answer);
+            return self.answer_run(at, tag.part(), answer);
         }
         let answer = match answer {
             Err(failure) if is_read(place.command) => Err(failure.without_effect()),

@@ -16,7 +16,7 @@ use super::run;
 use super::scripts::Scripts;
 use super::tag::Tag;
 use super::terms::NamespaceTerms;
-use crate::app::{Command, Reply};
+use crate::app::{Action, Command, Reply};
 use crate::namespace::{Namespace, Namespaces};
 use crate::redis::command::find;
 use crate::redis::row::Row;
@@ -83,7 +83,7 @@ impl LoneRequest {
             let ops: Vec<_> = ops.collect::<Result<_, _>>().expect("a run has valid commands");
             let program =
                 context.program(position(ops.iter().flat_map(Op::keys))?, ops, Vec::new())?;
-            Ok(RequestPlan::Single(ReplyFormat::Ran, run::sealed(program).1))
+            Ok(RequestPlan::Single(ReplyFormat::Ran, Action::Redis(run::sealed(program))))
         });
         Self { run: Some(commands.len()), ..request }
     }

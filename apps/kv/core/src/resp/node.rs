@@ -14,6 +14,7 @@ use crate::app::plain::PlainAction;
 use crate::app::{Action, Command, Quorum};
 use crate::long_action;
 use crate::namespace::Namespace;
+use crate::redis::{Op, Program};
 
 /// The node, as a session sees it.
 pub trait SessionNode {
@@ -169,7 +170,19 @@ impl NodeRequests<'_> {
         self.ask_in(part, false, action);
     }
 
-    fn ask_in(&mut self, part: u32, is_long: bool, action: Action) {
+    /// Sends a program, and gives it back. Until it is answered, the keys of `later` count as written too.
+    pub fn ask_run(&mut self, part: u32, program: Box<Program>, later: &[Op]) -> Box<Program> {
+        let (tag, Action::Redis(program)) = self.ask_in(part, false, Action::Redis(program)) else {
+            unreachable!("only a long action changes");
+        };
+        later
+            .iter()
+            .flat_map(Op::keys)
+            .for_each(|key| self.order.begin(tag, key, KeyAccess::Write));
+        program
+    }
+
+    fn ask_in(&mut self, part: u32, is_long: bool, action: Action) -> (Tag, Action) {
         let (reads, key) = match &action {
             Action::Get { key } => (
                 if is_long { ReadKind::LongKey } else { ReadKind::Key },
@@ -199,7 +212,7 @@ impl NodeRequests<'_> {
         self.flow.asked(reads != ReadKind::NoValue);
         self.command.action = if is_long { long_action::kept(action) } else { action };
         self.node.ask(tag, self.command);
-        self.command.action = NOTHING;
+        (tag, std::mem::replace(&mut self.command.action, NOTHING))
     }
 
     /// Whether `action` writes a key that has a write in flight. A request may name a key twice.

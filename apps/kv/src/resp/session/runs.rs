@@ -17,7 +17,7 @@ use peer_ring_kv_core::resp::node::SessionNode;
 use peer_ring_kv_core::resp::parse::Obstacle;
 use peer_ring_kv_core::resp::refusal::RequestRefusal;
 use peer_ring_kv_core::resp::reply_format::{ReplyFormat, StoreResult, write_reply};
-use peer_ring_kv_core::resp::run;
+use peer_ring_kv_core::resp::run::SentRun;
 
 use super::{NextAction, QueuedRequest, Session};
 use crate::app::{Action, Publishing, Reply};
@@ -29,6 +29,8 @@ use crate::resp::attempts::Attempts;
 /// The most commands in a run, and the most bytes of their requests.
 const COMMANDS_MAX: usize = 64;
 const REQUEST_BYTES_MAX: usize = 64 << 10;
+/// The most words of their requests. Each may name an element whose page is on disk, for which the whole run starts again.
+const WORDS_MAX: usize = 512;
 
 /// A run that is not sent yet. Its requests are in the queue.
 pub(super) struct Run {
@@ -36,6 +38,7 @@ pub(super) struct Run {
     sequence: u64,
     program: Program,
     request_bytes: usize,
+    words: usize,
 }
 
 enum Plan {
@@ -56,8 +59,7 @@ impl<N: SessionNode> Session<N> {
                 return NextAction::Go;
             }
         };
-        if !matches!(&plan, Plan::Change(program) if self.may_join(program, request.frame_bytes()))
-        {
+        if !matches!(&plan, Plan::Change(program) if self.may_join(program, &request)) {
             self.send_run();
         }
         let is_alone = matches!(plan, Plan::Attempts(_));
@@ -92,16 +94,15 @@ impl<N: SessionNode> Session<N> {
         request: Request,
         plan: RequestPlan,
     ) -> NextAction {
-        let bytes = request.frame_bytes();
         match self.as_program(plan) {
             RequestPlan::Single(ReplyFormat::Ran, Action::Redis(program))
                 if self.suits_a_run(&program)
-                    && (self.run.is_none() || self.may_join(&program, bytes)) =>
+                    && (self.run.is_none() || self.may_join(&program, &request)) =>
             {
                 self.add_to_run(row, &request, *program)
             }
             plan if self.run.is_none() => {
-                self.begin(row, bytes, plan);
+                self.begin(row, request.frame_bytes(), plan);
                 NextAction::Go
             }
             // The run has its key.
@@ -145,8 +146,11 @@ impl<N: SessionNode> Session<N> {
             Some(run) => {
                 run.program.ops.extend(program.ops);
                 run.request_bytes += request_bytes;
+                run.words += request.count();
             }
-            None => self.run = Some(Run { sequence, program, request_bytes }),
+            None => {
+                self.run = Some(Run { sequence, program, request_bytes, words: request.count() })
+            }
         }
         self.asking.flow.begin(request_bytes);
         let job = Job::Single(ReplyFormat::Ran, None);
@@ -162,23 +166,38 @@ impl<N: SessionNode> Session<N> {
     /// Sends the run, if there is one. The part of its tag is its length.
     #[inline]
     pub(in crate::resp) fn send_run(&mut self) {
-        if let Some(Run { sequence, program, .. }) = self.run.take() {
-            let (count, action) = run::sealed(program);
-            self.asking.for_request(sequence, self.state.output.len()).ask(count, action);
+        if let Some(Run { sequence, program, .. }) = self.run.take()
+            && let Some(sent) = SentRun::send(
+                program,
+                &mut self.asking.for_request(sequence, self.state.output.len()),
+            )
+        {
+            self.sent_runs.push_back((sequence, sent));
         }
     }
 
-    /// Shares out the answer to a run of `count` commands, the first of which has this place in the queue.
-    pub(super) fn answer_run(&mut self, at: usize, count: usize, answer: StoreResult) {
-        // Between them lie only requests that were refused.
-        let mut places = self.queue.range_mut(at..).filter(|it| !it.job.is_done());
+    /// Handles an answer to a run, whose first open request has this place in the queue.
+    pub(super) fn answer_run(&mut self, at: usize, part: u32, answer: StoreResult) {
+        let sequence = self.first.wrapping_add(at as u64);
+        let index = self.sent_runs.iter().position(|(first, _)| *first == sequence);
+        let (_, sent) = index
+            .and_then(|it| self.sent_runs.remove(it))
+            .expect("a run is kept until it is answered");
+        // Between its requests lie only those that were refused.
+        let mut places = self.queue.range_mut(at..).enumerate().filter(|(_, it)| !it.job.is_done());
+        let mut next_place = || places.next().expect("each command of a run has a request");
         let mut requests = self.asking.for_request(self.first, self.state.output.len());
-        run::share_out(answer, count, |answer| {
-            let place = places.next().expect("each command of a run has a request");
+        let rest = sent.answer(part, answer, |answer| {
+            let (_, place) = next_place();
             let only_reads = super::is_read(place.command);
             let answer = answer.map_err(|it| if only_reads { it.without_effect() } else { it });
             _ = place.job.answer(0, answer, &mut requests);
         });
+        if let Some(mut rest) = rest {
+            let sequence = sequence.wrapping_add(next_place().0 as u64);
+            rest.send_next(&mut self.asking.for_request(sequence, self.state.output.len()));
+            self.sent_runs.push_back((sequence, rest));
+        }
         self.write_known();
     }
 
@@ -261,12 +280,13 @@ impl<N: SessionNode> Session<N> {
         })
     }
 
-    fn may_join(&self, next: &Program, request_bytes: usize) -> bool {
+    fn may_join(&self, next: &Program, request: &Request) -> bool {
         let bytes_max = REQUEST_BYTES_MAX.min(self.state.front.limits.value_bytes_max as usize / 2);
-        self.run.as_ref().is_some_and(|Run { program, request_bytes: before, .. }| {
+        self.run.as_ref().is_some_and(|Run { program, request_bytes, words, .. }| {
             program.position == next.position
                 && program.ops.len() < COMMANDS_MAX
-                && before + request_bytes <= bytes_max
+                && request_bytes + request.frame_bytes() <= bytes_max
+                && words + request.count() <= WORDS_MAX
                 && (!next.shows_values()
                     || self.asking.flow.expects_small_replies(program.ops.len() + 1))
         })

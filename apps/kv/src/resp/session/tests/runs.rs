@@ -77,3 +77,43 @@ fn a_failure_is_the_reply_of_each_command() {
     sent(&mut world);
     assert_eq!(world.answers(0, Err(not_met())).told().matches("-NOQUORUM").count(), 2);
 }
+
+#[test]
+fn a_run_that_is_refused_for_memory_goes_on_one_command_at_a_time() {
+    let full = || Err(Failure::OutOfMemory { may_have_happened: false });
+    let one = |number| Ok(Reply::Redis(Some(vec![Value::Integer(number)])));
+    let mut world = typed(&["RPUSH {t}a x", "LLEN", "EXPIRE {t}a 5", "SREM {t}b x", "DEL {t}b"]);
+    let [Action::Redis(whole)] = &world.asked()[..] else { panic!("it is one run") };
+    world.answers(0, full());
+    for (op, answer) in whole.ops[1..].iter().zip([full(), one(1), one(7)]) {
+        let [Action::Redis(alone)] = &world.asked()[..] else { panic!("`DEL` waits") };
+        assert_eq!(alone.ops, std::slice::from_ref(op));
+        world.answers(0, answer);
+    }
+    let told = world.told();
+    assert!(told.starts_with("-OOM ") && told.ends_with("'llen' command :1 :7 "), "{told}");
+    assert!(matches!(world.asked()[..], [Action::Delete { .. }]));
+}
+
+#[test]
+fn a_run_that_may_have_happened_is_not_sent_again() {
+    for failure in [Failure::OutOfMemory { may_have_happened: true }, Failure::BadCommand] {
+        let mut world = typed(&["INCR k", "INCR k"]);
+        world.answers(0, Err(failure));
+        assert!(world.asked().is_empty() && world.session.queue.is_empty());
+    }
+}
+
+#[test]
+fn runs_are_answered_in_any_order() {
+    let two = |number| Ok(Reply::Redis(Some(vec![Value::Integer(number); 2])));
+    let mut world = typed(&["SADD a x", "SADD a y", "SADD b x", "SADD b y"]);
+    assert_eq!(world.answers(1, two(2)).answers(0, two(1)).told(), ":1 :1 :2 :2 ");
+}
+
+#[test]
+fn commands_with_many_elements_make_short_runs() {
+    let line = format!("SADD s{}", " m".repeat(200));
+    let mut world = typed(&[&line, &line, &line]);
+    assert_eq!((sent(&mut world), world.waiting.is_some()), (vec![2], true));
+}
