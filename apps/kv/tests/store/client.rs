@@ -5,17 +5,22 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use peer_ring::{Config, Failure, Node};
+use peer_ring_kv::app::{Action, Command, Expiry, Quorum, Reply};
 use peer_ring_kv::client::KvClient;
 use peer_ring_kv::cursor::Cursor;
-use peer_ring_kv::{Kv, Ttl};
+use peer_ring_kv::{Consistency, Kv, Namespace, Namespaces, Rejection, Ttl};
 use peer_ring_testkit::{PATIENCE, until_async};
 
 /// A node, and a client of it.
 pub async fn start() -> (Node<Kv>, KvClient) {
+    start_with(Kv::default()).await
+}
+
+async fn start_with(kv: Kv) -> (Node<Kv>, KvClient) {
     let mut config = Config::new("n1").unwrap();
     config.listen = "127.0.0.1:0".parse().unwrap();
     config.threads = 2;
-    let node = Node::builder().config(config).app(Kv::default()).start().await.unwrap();
+    let node = Node::builder().config(config).app(kv).start().await.unwrap();
     node.ready().await;
     let client = KvClient::new(node.handle());
     (node, client)
@@ -109,5 +114,29 @@ async fn a_client_says_how_many_must_answer_and_how_long_it_waits() {
     assert!(matches!(hasty.get("k").await, Ok(None) | Err(Failure::TimedOut { .. })));
     let unknown = client.namespace("nowhere").err().unwrap();
     assert_eq!(unknown.to_string(), "there is no namespace \"nowhere\"");
+    node.stop().await;
+}
+
+/// A plain write that no front has checked.
+fn put(namespace: Namespace, expires: Option<Expiry>) -> Command {
+    let action = Action::Put { key: "k".into(), value: "v".into(), expires };
+    Command { namespace, quorum: Quorum::default(), action }
+}
+
+#[actix_rt::test]
+async fn an_owner_refuses_a_plain_write_to_a_namespace_that_the_ring_lacks() {
+    let (node, _) = start().await;
+    let (handle, put) = (node.handle(), put(Namespace::new("gone").unwrap(), None));
+    let refused = Ok(Reply::Rejected(Rejection::NoNamespace));
+    until_async("it is refused", PATIENCE, async || handle.ask(put.clone()).await == refused).await;
+    node.stop().await;
+}
+
+#[actix_rt::test]
+async fn a_plain_write_follows_the_rules_of_its_namespaces_level() {
+    let chosen = [(Namespace::default(), Consistency::Siblings)];
+    let (node, _) = start_with(Kv::new(Namespaces::default().with_consistencies(chosen))).await;
+    let reply = node.handle().ask(put(Namespace::default(), Some(Expiry(u64::MAX)))).await;
+    assert_eq!(reply, Ok(Reply::Rejected(Rejection::NoExpiry)));
     node.stop().await;
 }

@@ -233,6 +233,23 @@ mod tests {
     }
 
     #[test]
+    fn a_splice_does_not_fit_the_same_stamp_of_another_node_or_epoch() {
+        let splice = splice(Splicing::Always, b"base", b"value").unwrap();
+        let mut others = [freshness(1); 2];
+        others[0].version.node.0 += 1;
+        others[1].version.epoch.0 += 1;
+        assert_eq!(others.map(|it| is_based_on(&splice, it)), [false; 2]);
+    }
+
+    #[test]
+    fn a_batch_is_rebuilt_in_key_order() {
+        let writes = ["a", "b", "c", "d", "e"].map(|key| crate::sample::entry(key, 1, 1));
+        let batch = Batch { writes: writes.to_vec(), ..Batch::default() };
+        let spliced = Spliced::of(&batch, vec![writes[1].clone(), writes[3].clone()]);
+        assert_eq!(spliced.whole(|it| it.record.value.clone()), Some(batch));
+    }
+
+    #[test]
     fn edits_far_apart_take_few_bytes() {
         let mut value = page();
         (value[5], value[900]) = (0xff, 0xff);

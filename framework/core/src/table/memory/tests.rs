@@ -89,6 +89,18 @@ fn the_count_follows_every_replacement() {
 }
 
 #[test]
+fn a_record_of_the_same_size_may_gain_or_lose_an_expiry() {
+    // An expiry takes as many bytes as the longer value has more.
+    let freshness = Freshness { expires: 9, ..Freshness::NONE };
+    let (plain, expiring) = (live(&[1; 17]), RecordRef { freshness, value: Some(&[2]) });
+    let mut table = MemoryTable::new();
+    for record in [plain, expiring, plain] {
+        table.put(b"key", record);
+        assert_eq!(table.get(b"key"), Some(record.into()));
+    }
+}
+
+#[test]
 fn only_a_version_after_those_of_all_records_spares_the_look_up() {
     let version =
         |epoch, stamp| Version { epoch: Epoch(epoch), stamp: Stamp(stamp), ..Version::NONE };

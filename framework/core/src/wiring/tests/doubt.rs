@@ -177,3 +177,11 @@ fn at_a_switch_each_owner_asks_the_others_to_compare_back() {
     cluster.wait(1);
     assert_eq!(NODES.map(|it| cluster.shard(it).stats().records), [1, 1, 1]);
 }
+
+#[test]
+fn a_node_takes_no_short_cuts_while_a_namespace_is_uncompared() {
+    let mut cluster = Cluster::new(&NODES);
+    cluster.decide(Ring::clone(&cluster.ring).finalized());
+    assert!(told(&mut cluster, &[]).coordinator().takes_short_cuts());
+    assert!(!told(&mut cluster, &["n"]).coordinator().takes_short_cuts());
+}

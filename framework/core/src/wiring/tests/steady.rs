@@ -206,6 +206,45 @@ fn a_sole_owner_decides_each_change_in_a_slot_of_its_own_and_after_the_last() {
     assert_eq!(cluster.run("a", Plan::query(3), &get("k")), Ok(Some(3)));
 }
 
+#[test]
+fn a_write_that_was_planned_under_other_definitions_is_planned_anew() {
+    let mut cluster = steady(&NODES);
+    let (caller, ask) = (CallerId(1_000), sample::ask(Plan::write(1, 1), &set("k", 2)));
+    let ask = coordinator::Ask { namespace: Some(NamespaceId::of("n")), ..ask };
+    cluster.tell(seat(&cluster.owner(0)), 0, ShardIn::Ask { caller, ask });
+    cluster.settle();
+    assert_eq!(NODES.map(|member| held(&cluster, member)), [2; 3]);
+}
+
+#[test]
+fn a_read_of_a_partition_that_moves_is_no_query() {
+    let mut cluster = steady(&["a", "b", "c", "d"]);
+    let primary = cluster.owner(0);
+    cluster.decide(Ring::clone(&sample::begin_without(&cluster.ring, seat(&cluster.owner(2)))));
+    cluster.wait(5);
+    cluster.run(&primary, Plan::change(3), &set("k", 2)).unwrap();
+    cluster.wait(1);
+    read(&mut cluster, &primary, 0);
+    release(&mut cluster, &primary);
+    assert!(!cluster.wire.is_empty() && !cluster.wire.iter().any(is_query));
+}
+
+#[test]
+fn among_five_owners_two_different_peers_confirm_a_query() {
+    let members = ["a", "b", "c", "d", "e"];
+    let mut cluster = Cluster::new(&members);
+    // They start again, and found a ring of five replicas.
+    let ids = members.iter().zip(6..).map(|(member, id)| sample::member(member, id));
+    cluster.ring = Ring::clone(&sample::ring_from(1, 5, ids.collect())).finalized().into();
+    members.into_iter().for_each(|member| cluster.start(member, 1));
+    cluster.wait(5);
+    cluster.run(&cluster.owner(0), Plan::change(5), &set("k", 1)).unwrap();
+    cluster.wait(1);
+    cluster.ask(&cluster.owner(0), Plan::query(5), &get("k"));
+    let asked = Vec::from_iter(cluster.wire.iter().filter(|it| is_query(it)).map(|it| it.to));
+    assert!(matches!(asked[..], [one, other] if one != other), "{asked:?}");
+}
+
 /// A steady cluster whose proposals send every value that replaces one as a splice.
 fn splicing() -> Cluster {
     let mut cluster = steady(&NODES);

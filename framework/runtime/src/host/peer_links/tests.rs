@@ -103,3 +103,13 @@ fn a_new_link_strands_no_message_of_another() {
     let _other = Writer::link(&mut links, 1);
     assert_eq!(writer.sent(), [message(1)]);
 }
+
+#[test]
+fn a_link_that_ends_strands_no_message_of_another() {
+    let mut links = PeerLinks::default();
+    let [_ended, mut writer] = [1, 5].map(|seat| Writer::link(&mut links, seat));
+    assert!(links.queue(Seat(5), message(1), Urgency::Soon));
+    assert!(links.remove((Seat(1), Lane::Foreground), 1));
+    links.end_turn(START);
+    assert_eq!(writer.sent(), [message(1)]);
+}

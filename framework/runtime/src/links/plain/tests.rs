@@ -165,3 +165,12 @@ async fn a_peer_that_ignores_a_close_is_dropped() {
     end.timers.linger = SHORT;
     assert!(next(&mut start(end, iter([]))).await.unwrap().is_err());
 }
+
+#[tokio::test]
+async fn a_flush_that_must_wait_is_finished() {
+    // The socket buffers, as TLS does.
+    let (near, mut far) = tokio::io::duplex(16);
+    let frames = iter([frame(100)]).chain(pending()).map(Ok);
+    tokio::spawn(writer::write(tokio::io::BufWriter::new(near), Arc::default(), frames));
+    timeout(PATIENCE, far.read_exact(&mut [0; HEADER_BYTES + 100])).await.unwrap().unwrap();
+}

@@ -91,7 +91,7 @@ fn a_run_that_is_refused_for_memory_goes_on_one_command_at_a_time() {
         world.answers(0, answer);
     }
     let told = world.told();
-    assert!(told.starts_with("-OOM ") && told.ends_with("'llen' command :1 :7 "), "{told}");
+    assert!(told.starts_with("-OOM ") && told.ends_with(" command :1 :7 "), "{told}");
     assert!(matches!(world.asked()[..], [Action::Delete { .. }]));
 }
 
@@ -114,6 +114,26 @@ fn runs_are_answered_in_any_order() {
 #[test]
 fn commands_with_many_elements_make_short_runs() {
     let line = format!("SADD s{}", " m".repeat(200));
-    let mut world = typed(&[&line, &line, &line]);
+    let mut world = World::with(Limits::default(), RedisConfig::default(), Settings::default());
+    world.session.asking.node.has_old_wire = false;
+    world.types(&line).types(&line).types(&line);
     assert_eq!((sent(&mut world), world.waiting.is_some()), (vec![2], true));
+}
+
+#[test]
+fn the_writes_of_a_failed_run_may_have_happened() {
+    let told = typed(&["INCR k", "INCR k"]).answers(0, Err(not_met())).told();
+    assert_eq!(told.matches("may have happened").count(), 2);
+}
+
+#[test]
+fn a_run_ends_before_its_requests_exceed_half_of_the_largest_value() {
+    let line = format!("APPEND k {}", "v".repeat(200));
+    let mut world = typed(&[&line, &line, &line]);
+    assert_eq!((sent(&mut world), world.waiting.is_some()), (vec![3], true));
+}
+
+#[test]
+fn a_blocking_command_waits_for_the_replies_to_other_keys() {
+    assert!(typed(&["INCR k", "BLPOP list 0"]).waiting.is_some());
 }

@@ -128,3 +128,18 @@ fn the_floor_of_a_ticket_is_the_oldest_brief_that_has_not_ended() {
     };
     assert_eq!([true, true, false, true, true].map(&mut ask), [0, 0, 0, 1, 2]);
 }
+
+#[test]
+fn a_later_brief_that_is_lost_is_sent_again_too() {
+    let mut cluster = steady(&NODES);
+    let callers = [(); 2].map(|()| {
+        cluster.pass(Duration::from_millis(1));
+        cluster.ask(&cluster.owner(1), Plan::change(3), &add())
+    });
+    cluster.wire.clear();
+    for _ in 0..900 {
+        cluster.pass(Duration::from_millis(1));
+        cluster.settle();
+    }
+    assert_eq!(callers.map(|it| cluster.reply(it).map(|it| it.is_ok())), [Some(true); 2]);
+}
