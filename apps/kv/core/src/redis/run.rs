@@ -55,11 +55,7 @@ impl Program {
         let begins_with = |mark| matches!(self.ops.first(), Some(Op::Say(first)) if *first == mark);
         let (is_marked, is_piped) = (begins_with(TRANSACTION), begins_with(PIPELINE));
         let drains = |op: &Op| matches!(op, Op::Collection(words) if words.row().is_some_and(|row| row.is_draining));
-        // A change of expiry adds nothing, and must not cost its neighbours the reserve.
-        let is_beside = |op: &Op| {
-            is_piped && matches!(op, Op::Say(_) | Op::Key(_, KeyOp::Expire { .. } | KeyOp::Persist))
-        };
-        if self.ops[usize::from(is_marked)..].iter().all(|op| drains(op) || is_beside(op)) {
+        if self.ops[usize::from(is_marked)..].iter().all(drains) {
             keys.records.use_reserve();
         }
         let count = self.ops.len();
