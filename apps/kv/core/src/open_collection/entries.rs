@@ -11,6 +11,7 @@
 
 use std::ops::Range;
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -97,6 +98,22 @@ impl Collection<'_> {
 
     pub fn score(&mut self, member: &[u8]) -> Result<Option<f64>, CollectionError> {
         Ok(self.find(&member_key(member))?.value().map(decode_score))
+    }
+
+    /// Says that the command will move or remove these members of a sorted set. Each has two entries.
+    pub fn prefetch_scored<'m>(
+        &mut self,
+        members: impl ExactSizeIterator<Item = &'m Bytes> + Clone,
+    ) -> Result<(), CollectionError> {
+        if !self.is_worth_prefetching(members.len()) {
+            return Ok(());
+        }
+        self.prefetch(members.clone().map(|member| member_key(member)))?;
+        let mut by_score = Vec::new();
+        for member in members {
+            by_score.extend(self.score(member)?.map(|score| score_key(score, member)));
+        }
+        self.prefetch(by_score.into_iter())
     }
 
     pub fn set_score(&mut self, member: &[u8], score: f64) -> Result<(), CollectionError> {

@@ -432,3 +432,21 @@ fn a_dump_of_a_list_goes_on_at_the_same_element_after_a_change_at_the_left_end()
         assert_eq!(next.read(&memory, &KEY).unwrap().chunk.bytes(), 10, "{line}");
     }
 }
+
+#[test]
+fn a_command_on_many_members_of_a_sorted_set_loads_its_pages_together() {
+    let memory = Memory::default();
+    let pairs = |step: usize, from: usize| -> String {
+        (from..20_000).step_by(step).map(|it| format!(" {} member-{it}", it + step)).collect()
+    };
+    (0..20).for_each(|from| _ = memory.redis(&format!("ZADD k{}", pairs(20, from))).unwrap());
+    let members: String = (1..20_000).step_by(200).map(|it| format!(" member-{it}")).collect();
+    for line in
+        [format!("ZREM k{members}"), format!("ZADD k{}", pairs(300, 0).replace("00 ", "000 "))]
+    {
+        memory.evicted.borrow_mut().extend(0..10_000);
+        memory.loads.set(0);
+        memory.redis(&line).unwrap();
+        assert!(memory.loads.get() < 12, "{} loads for {}", memory.loads.get(), &line[..4]);
+    }
+}

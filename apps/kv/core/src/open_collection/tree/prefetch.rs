@@ -20,9 +20,14 @@ enum Needed<'k> {
 }
 
 impl Tree<'_> {
+    /// Whether a command that looks for so many keys gains by [`Tree::prefetch`].
+    pub fn is_worth_prefetching(&self, keys: usize) -> bool {
+        keys > 1 && self.pages.reader.source.has_evicted()
+    }
+
     /// Says that the command will look for these keys.
     pub fn prefetch(&mut self, keys: impl ExactSizeIterator<Item: AsRef<[u8]>>) -> Result<()> {
-        if keys.len() < 2 || !self.pages.reader.source.has_evicted() {
+        if !self.is_worth_prefetching(keys.len()) {
             return Ok(());
         }
         let keys: Vec<_> = keys.collect();

@@ -55,7 +55,10 @@ impl Call<'_> {
 
     pub(super) fn remove_members(self, event: Event) -> Result {
         let (mut collection, mut removed) = (self.open(1)?, 0_u64);
-        collection.prefetch(self.words[2..].iter().map(|it| member_key(it)))?;
+        match self.kind {
+            Kind::SortedSet => collection.prefetch_scored(self.words[2..].iter())?,
+            _ => collection.prefetch(self.words[2..].iter().map(|it| member_key(it)))?,
+        }
         for member in &self.words[2..] {
             removed += u64::from(match self.kind {
                 Kind::SortedSet => collection.remove_scored(member)?,

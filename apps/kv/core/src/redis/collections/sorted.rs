@@ -121,7 +121,7 @@ impl Call<'_> {
             scores.push(float(score).ok_or(CommandError::NotAFloat)?);
         }
         let mut set = self.open(1)?;
-        set.prefetch(pairs.iter().map(|[_, member]| member_key(member)))?;
+        set.prefetch_scored(pairs.iter().map(|[_, member]| member))?;
         set.prefetch(pairs.iter().zip(&scores).map(|([_, it], score)| score_key(*score, it)))?;
         let (mut count, mut last) = (0_u64, None);
         for ([_, member], given) in pairs.iter().zip(scores) {

@@ -1,7 +1,7 @@
 //! A store in a map, in which the real commands build collections and a test can tear them.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use bytes::Bytes;
@@ -25,6 +25,9 @@ pub struct Memory {
     pub records: RefCell<Records>,
     /// The bytes of the pages that were read or written.
     pub work_bytes: Cell<usize>,
+    /// The numbers of the pages that are on disk, and how often a command would have started again for some.
+    pub evicted: RefCell<BTreeSet<u64>>,
+    pub loads: Cell<usize>,
     commits: Cell<u64>,
 }
 
@@ -97,6 +100,7 @@ impl Store for Memory {
 
 impl Source for Memory {
     fn page(&self, id: &Id, number: u64, _: &mut dyn Iterator<Item = u64>) -> Option<Vec<u8>> {
+        self.prefetch(id, &[number]);
         let page =
             self.records.borrow().get(&page_key(&Namespace::default(), id, number)[..])?.clone();
         self.work_bytes.update(|bytes| bytes + page.len());
@@ -105,10 +109,13 @@ impl Source for Memory {
 
     /// So the code that prefetches runs too.
     fn has_evicted(&self) -> bool {
-        self.commits.get() % 2 == 1
+        self.commits.get() % 2 == 1 || !self.evicted.borrow().is_empty()
     }
 
-    fn prefetch(&self, _: &Id, _: &[u64]) {}
+    fn prefetch(&self, _: &Id, numbers: &[u64]) {
+        let loaded = numbers.iter().filter(|it| self.evicted.borrow_mut().remove(it)).count();
+        self.loads.update(|loads| loads + usize::from(loaded > 0));
+    }
 
     fn read_bytes_max(&self) -> u64 {
         u64::MAX
