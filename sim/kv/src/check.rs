@@ -21,8 +21,11 @@
 //! |---|---|
 //! | [`durable`] | what is acknowledged or shown is held by as many replicas as had to answer |
 //! | [`kept`] | what was acknowledged stays where every quorum meets it |
+//! | [`alike`] | owners that hold one version of an agreed key hold one value |
+//! | [`retired`] | a sibling is retired only when every owner has its successor |
 //! | [`hinted`] | a sloppy write has `w` copies, and reaches the owners if one of them lasts |
 
+pub mod alike;
 pub mod appended;
 pub mod causal;
 pub mod counted;
@@ -38,6 +41,7 @@ pub mod once;
 pub mod register;
 pub mod replaced;
 pub mod resurrection;
+pub mod retired;
 pub mod revived;
 #[cfg(test)]
 mod sample;

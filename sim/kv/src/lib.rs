@@ -10,6 +10,7 @@ mod alter;
 mod call;
 pub mod check;
 pub mod counters;
+mod gaps;
 pub mod history;
 pub mod levels;
 mod lexicon;
@@ -41,12 +42,12 @@ use peer_ring_kv_core::{
 };
 use peer_ring_sim_core::check::Violation;
 use peer_ring_sim_core::faults::{Alteration, Kind};
-use peer_ring_sim_core::plan::Planned;
+use peer_ring_sim_core::plan::{Plan, Planned};
 use peer_ring_sim_core::story::Words;
 use peer_ring_sim_core::subject::{Asking, Caller, EntryOf, JournalOf, Sizes, Subject, ask};
-use peer_ring_sim_core::world::World;
 use peer_ring_sim_core::world::random::{Chance, Stream};
 use peer_ring_sim_core::world::reshape::Alterer;
+use peer_ring_sim_core::world::{NodeIndex, World};
 
 pub use call::Call;
 pub use lexicon::KvLexicon;
@@ -132,6 +133,12 @@ impl Subject for Store {
             before = Some(call);
             call
         })
+    }
+
+    fn adapt(&self, plan: &mut Plan<Self>, stream: &mut Stream) {
+        if plan.settings.promise == Promise::Agreed && stream.below(4) == 0 {
+            gaps::add(plan, stream);
+        }
     }
 
     fn apps(&self, settings: &Settings) -> Apps {
@@ -292,6 +299,19 @@ impl Subject for Store {
         audits.collect()
     }
 
+    fn intercept(
+        &self,
+        _: &Settings,
+        (kept, _): &mut Self::Memory,
+        _: (&mut World, NodeIndex),
+        call: &mut Call,
+    ) -> Option<Reply> {
+        if call.level().is_some_and(|it| it.verb == Verb::Remove) {
+            kept.removed.insert(call.key());
+        }
+        None
+    }
+
     fn acknowledged(
         &self,
         settings: &Settings,
@@ -299,9 +319,15 @@ impl Subject for Store {
         world: &World,
         entry: &EntryOf<Self>,
     ) -> Result<(), Violation> {
+        if settings.promise == Promise::Siblings && !kept.removed.contains(&entry.call.key()) {
+            check::retired::check(world, entry.call.key())?;
+        }
         let Some(operation) = history::of_one_key(entry) else {
             return Ok(());
         };
+        if settings.promise == Promise::Agreed {
+            check::alike::check(world, operation.key)?;
+        }
         let settings = settings.under(world.ring().map(Arc::as_ref));
         if settings.promise == Promise::Sloppy && operation.call.writes() {
             return hinted.see(world, &operation, settings.w);

@@ -11,8 +11,8 @@ use peer_ring_sim_core::story::Claims;
 use peer_ring_sim_core::story::words::{Words, plain, quoted};
 
 use crate::check::{
-    appended, causal, counted, durable, expired, hinted, kept, late, lost_write, once, register,
-    replaced, resurrection, revived, session, siblings,
+    alike, appended, causal, counted, durable, expired, hinted, kept, late, lost_write, once,
+    register, replaced, resurrection, retired, revived, session, siblings,
 };
 use crate::counters::{self, Counters, Counts};
 use crate::reply::of_level;
@@ -48,6 +48,8 @@ const CLAIMS: Claims = &[
     (causal::SERVED, "a majority serves a session that has only used majorities"),
     (siblings::KEPT, "a read shows each acknowledged write, or something that has replaced it"),
     (siblings::REPLACED, "a read shows no sibling that an acknowledged write has replaced"),
+    (alike::NAME, "owners that hold one version of an agreed key hold one value"),
+    (retired::NAME, "a sibling is retired only when every owner has its successor"),
     (siblings::FEW, "a write without a context replaces the earlier ones of its owner"),
 ];
 
@@ -96,7 +98,7 @@ impl Words for KvWords {
             return decode::<u64>(bytes).map_or_else(|_| plain(bytes), |count| count.to_string());
         }
         match bytes {
-            [0, 0, 0, 0, _, _, _, _, ..] => number(bytes).to_string(),
+            [b'0', b'0', _, _, _, _, _, _, ..] => number(bytes).to_string(),
             _ => quoted(bytes),
         }
     }

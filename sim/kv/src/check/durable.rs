@@ -76,11 +76,11 @@ pub fn check(world: &World, operation: &Operation, wanted: u8) -> Result<(), Vio
 /// The location of a key's record.
 pub(super) struct Place {
     pub(super) partition: PartitionId,
-    position: Key,
+    pub(super) position: Key,
     /// The number of its owners.
     n: u8,
     /// The key in the replica's table.
-    stored: Bytes,
+    pub(super) stored: Bytes,
 }
 
 impl Place {

@@ -13,7 +13,7 @@
 //! Once the cluster is idle, every owner holds the write, even if it was never read. An owner that
 //! missed a write is repaired, even if the node that knew of the miss is gone.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use peer_ring_core::record::Version;
 use peer_ring_sim_core::check::Violation;
@@ -28,9 +28,14 @@ use crate::history::Operation;
 /// The name of this checker.
 pub const NAME: &str = "kept";
 
-/// The newest acknowledged write of each key, and when it was acknowledged.
+/// What the owners must keep of each key.
 #[derive(Debug, Default)]
-pub struct Kept(BTreeMap<u32, (Version, Moment)>);
+pub struct Kept {
+    /// The newest acknowledged write, and when it was acknowledged.
+    newest: BTreeMap<u32, (Version, Moment)>,
+    /// The keys of which a client has tried to delete siblings.
+    pub(crate) removed: BTreeSet<u32>,
+}
 
 impl Kept {
     /// Records an operation that has just returned.
@@ -39,7 +44,7 @@ impl Kept {
             return;
         };
         if operation.call.writes() {
-            let newest = self.0.entry(operation.key).or_default();
+            let newest = self.newest.entry(operation.key).or_default();
             *newest = (version, now).max(*newest);
         }
     }
@@ -49,7 +54,7 @@ impl Kept {
     /// # Errors
     /// Too many owners lack the write. The violation lists them.
     pub fn check(&self, world: &World, key: u32, w: u8) -> Result<(), Violation> {
-        let Some(&(wanted, acknowledged)) = self.0.get(&key) else {
+        let Some(&(wanted, acknowledged)) = self.newest.get(&key) else {
             return Ok(());
         };
         let place = Place::of(world, key);
@@ -82,7 +87,7 @@ impl Kept {
         if is_owed {
             return Ok(());
         }
-        self.0.iter().try_for_each(|(key, (wanted, _))| {
+        self.newest.iter().try_for_each(|(key, (wanted, _))| {
             let place = Place::of(world, *key);
             let lacks = |owner: &NodeIndex| place.held(world, *owner).is_none_or(|it| it < *wanted);
             let lacking: Vec<_> = place.owners(world).filter(lacks).collect();
@@ -95,7 +100,7 @@ impl Kept {
     /// # Errors
     /// The first key that fails.
     pub fn check_all(&self, world: &World, w: u8) -> Result<(), Violation> {
-        self.0.keys().try_for_each(|key| self.check(world, *key, w))
+        self.newest.keys().try_for_each(|key| self.check(world, *key, w))
     }
 }
 

@@ -20,6 +20,7 @@ pub(super) const LOST: &[&str] = &[
 ];
 /// The checkers that detect a change that is lost, or that happens twice or out of order.
 pub(super) const CHANGE: &[&str] = &[
+    "alike",
     "appended",
     "collected",
     "convergence",
@@ -59,7 +60,8 @@ pub(super) const RESHAPED: &[&str] = &[
 pub(super) const CAUSAL: &[&str] =
     &["read your writes", "monotonic reads", "monotonic writes", "writes follow reads", "durable"];
 /// The checkers of siblings.
-pub(super) const SIBLINGS: &[&str] = &["sibling kept", "sibling replaced", "few siblings"];
+pub(super) const SIBLINGS: &[&str] =
+    &["sibling kept", "sibling replaced", "few siblings", "retired"];
 /// The checkers that detect a lost hint.
 pub(super) const HINT_LOST: &[&str] = &["dropped", "hinted"];
 /// The checkers that detect a misplaced or unreadable write: either it is missing from its owners,
