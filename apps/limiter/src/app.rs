@@ -169,6 +169,7 @@ impl App for Budgets {
     type Reply = SmallVec<[Answer; 1]>;
 
     const POSITION: Option<fn(&[u8]) -> Key> = Some(Key::new);
+    const HAS_ONLY_CHANGES: bool = true;
 
     fn key(command: &Command) -> Key {
         Key::new(&command.budget)

@@ -94,6 +94,11 @@ pub trait App: Clone + Send + 'static {
     /// An app with a [`Plan::led`] write in such a namespace must not set it, since the proposer may lack that write.
     const HAS_QUERIES: bool = false;
 
+    /// Whether every command that writes is a [`Plan::change`], among all owners or one of the [`App::replica_counts`].
+    ///
+    /// A backup then need not compare the owners' records first.
+    const HAS_ONLY_CHANGES: bool = false;
+
     /// The command's key, which determines its partition.
     fn key(command: &Self::Command) -> Key;
 

@@ -333,7 +333,7 @@ impl Coordinator {
 
     fn admit(&mut self, ask: &Ask, runs_app: bool) -> Result<Arc<Ring>, Failure> {
         let ring = self.view.ring.clone().ok_or(Failure::NotReady)?;
-        if runs_app && self.apps.get(ask.app).is_none() {
+        if runs_app && self.apps.get(ask.app).is_none() && ask.app != crate::backup::APP {
             return Err(Failure::UnknownApp { app: ask.app.0 });
         }
         let has_room = self.has_room_for(ask);

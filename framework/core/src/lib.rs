@@ -122,6 +122,7 @@
 //! | a partition's records in memory | `table` |
 //! | deciding the next ring | [`reconfiguration`], [`identity`] |
 //! | commands that decide | [`change`] |
+//! | snapshots and restores | [`backup`] |
 //! | how records move | [`handoff`] |
 //! | the orders to a disk | [`storage`] |
 //! | the app interface | [`app`], [`service`] |
@@ -135,6 +136,8 @@
 
 pub mod actor;
 pub mod app;
+#[doc(hidden)]
+pub mod backup;
 #[doc(hidden)]
 pub mod change;
 #[doc(hidden)]

@@ -17,6 +17,7 @@ mod close;
 mod collect;
 mod compute;
 mod copying;
+mod cuts;
 mod digest;
 mod displaced;
 mod dropped;
@@ -34,6 +35,7 @@ mod place;
 mod provisional;
 mod pull;
 mod replied;
+mod restoring;
 mod room;
 mod steady;
 mod suspect;
@@ -85,6 +87,7 @@ use crate::table::displaced::Displaced;
 use accept::Acceptor;
 use checkpoint::Checkpointer;
 use collect::Collector;
+use cuts::Cuts;
 use hints::Hints;
 use page::Page;
 use place::ReplicaPlace;
@@ -135,6 +138,7 @@ pub struct ReplicaStore {
     collector: Collector,
     acceptor: Acceptor,
     checkpointer: Checkpointer,
+    cuts: Cuts,
     /// The pulls in progress, by the owner that they are from.
     pulls: BTreeMap<Seat, Pull>,
 }
@@ -194,6 +198,7 @@ impl ReplicaStore {
             collector: Collector::default(),
             acceptor: Acceptor::default(),
             checkpointer: Checkpointer::default(),
+            cuts: Cuts::default(),
             pulls: BTreeMap::new(),
         }
     }
@@ -418,6 +423,7 @@ impl ReplicaStore {
             }
             self.hints.since.take_if(|_| !self.place.is_outsider());
             self.pulls.clear();
+            self.cuts = Cuts::default();
             self.restart_acceptor();
             self.begin_closing(now, out);
             if before.is_none() {
@@ -562,7 +568,7 @@ impl Actor for ReplicaStore {
     fn deadline(&self) -> Option<Instant> {
         let (collector, acceptor) = (self.collector.deadline(), self.acceptor.deadline());
         let checkpointer = self.checkpointer.ask.map(|(at, _)| at);
-        earliest([collector, acceptor, checkpointer, self.listings_end_at])
+        earliest([collector, acceptor, checkpointer, self.listings_end_at, self.cuts.deadline()])
     }
 
     fn wake(&mut self, now: Now, out: &mut Outbox<Out>) {
@@ -570,6 +576,7 @@ impl Actor for ReplicaStore {
             self.table.drop_idle_slots();
             self.listings_end_at = self.next_end_of_listings(now);
         }
+        self.cuts.wake(now);
         self.acceptor.wake(now, out);
         self.wake_closing(now, out);
         self.wake_checkpointer(now, out);

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use thiserror::Error;
 
 use crate::app::{Answers, App, Grant, Plan, Reconcile, Records, table_key};
+use crate::backup::split_gate_key;
 use crate::codec::Undecodable;
 use crate::entry::{Entry, RecordLimits};
 use crate::id::{AppId, NamespaceId};
@@ -55,6 +56,11 @@ pub trait ErasedApp: Send {
 
     /// See [`App::HAS_QUERIES`].
     fn has_queries(&self) -> bool {
+        false
+    }
+
+    /// See [`App::HAS_ONLY_CHANGES`].
+    fn has_only_changes(&self) -> bool {
         false
     }
 
@@ -199,6 +205,10 @@ impl<A: App> ErasedApp for A {
 
     fn has_queries(&self) -> bool {
         A::HAS_QUERIES
+    }
+
+    fn has_only_changes(&self) -> bool {
+        A::HAS_ONLY_CHANGES
     }
 
     fn namespace_of_record<'k>(&self, key: &'k [u8]) -> Option<&'k str> {
@@ -426,6 +436,10 @@ impl Apps {
         &self,
         table_key: &'k [u8],
     ) -> Option<(&dyn ErasedApp, Option<&'k str>)> {
+        // A gate shares the fate of the records behind it.
+        if let Some((app, _)) = split_gate_key(table_key) {
+            return Some((self.get(app)?, None));
+        }
         let (app, key) = table_key.split_first_chunk()?;
         let app = self.get(AppId(u32::from_be_bytes(*app)))?;
         Some((app, catch_unwind(AssertUnwindSafe(|| app.namespace_of_record(key))).ok().flatten()))

@@ -20,6 +20,7 @@ use serde::de::DeserializeOwned;
 
 use crate::actor::Wall;
 use crate::app::seen;
+use crate::backup::gate_key;
 use crate::codec::{Undecodable, decode, encode};
 use crate::entry::Entry;
 use crate::hlc::Stamp;
@@ -395,6 +396,18 @@ impl Records<'_> {
     /// The keys that this command has written or deleted so far, in order. A scan does not see these writes.
     pub fn written_keys(&self) -> impl Iterator<Item = &[u8]> {
         self.effects.writes.iter().map(|entry| &entry.key[size_of::<AppId>()..])
+    }
+
+    /// Whether `peer-ring restore` is loading this app's records, or was interrupted while it did.
+    ///
+    /// This is true in all partitions before the first record is deleted or loaded, and in each until the last is. An app
+    /// whose records must agree with each other refuses its commands meanwhile.
+    pub fn is_restoring(&mut self) -> bool {
+        self.effects.has_looked.set(true);
+        let gate = gate_key(self.app, *self.positions().start());
+        self.effects.scratch.clear();
+        self.effects.scratch.extend_from_slice(&gate);
+        self.selected().is_some_and(|held| held.value.is_some())
     }
 
     /// Whether this is a change in a namespace that is not agreed. Its scans may miss plain writes.

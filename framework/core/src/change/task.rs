@@ -97,7 +97,8 @@ pub enum Ran {
         /// The latest expiry of the records that it took for expired; zero if there is none.
         expired: Wall,
     },
-    /// It scans, and the replica has not yet copied what earlier proposers decided.
+    /// It scans, and the replica has not yet copied what earlier proposers decided. Or it writes, and a
+    /// [snapshot](crate::backup) holds it back.
     Early,
     /// It cannot run, and has no effect.
     Refused(Refusal),

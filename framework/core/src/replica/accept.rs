@@ -264,10 +264,15 @@ impl ReplicaStore {
         // All that earlier ballots decided is now in the tables of a majority, to be copied from there.
         let leads_anew = from == Origin::Here && slot.is_first() && !self.place.is_paused();
         if crate::planted!("proposer-trusts-old-copy", leads_anew, false) {
-            self.place.lead_anew(n);
-            out.push(Out::CopyAnew);
-            out.push(Out::Wants(self.place.wants()));
+            self.copy_anew(n, out);
         }
+    }
+
+    /// Stops leading in the register `n`, until it has copied from a majority again.
+    pub(super) fn copy_anew(&mut self, n: u8, out: &mut Outbox<Out>) {
+        self.place.lead_anew(n);
+        out.push(Out::CopyAnew);
+        out.push(Out::Wants(self.place.wants()));
     }
 
     /// Applies the accepted batch, which is in `slot`.

@@ -122,10 +122,10 @@ impl ReplicaStore {
         self.checkpointer.provenance
     }
 
-    /// The memory that its images take.
+    /// The memory that its images take, and the old values of its snapshots.
     #[must_use]
     pub fn checkpoint_bytes(&self) -> u64 {
-        self.checkpointer.image_bytes
+        self.checkpointer.image_bytes + self.cuts.bytes()
     }
 
     /// Whether it is an owner that may lack decided batches.

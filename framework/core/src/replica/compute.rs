@@ -4,6 +4,7 @@ use bytes::Bytes;
 
 use crate::actor::{Now, Outbox};
 use crate::app::{Grant, seen};
+use crate::backup;
 use crate::change::{Command, Computed, Job, Ran, Splicing, Task, TaskResult};
 use crate::entry::Entry;
 use crate::rare::{Mark, reached};
@@ -15,12 +16,18 @@ use crate::replica::{BUFFERED_RECORDS_MAX, NotDone, Origin, Out, ReplicaStore};
 use crate::table::page_size::{PAGE_BYTES_MAX, PAGE_RECORDS_MAX, bytes_in};
 
 /// Why a command is not part of a batch.
-enum Skipped {
+pub(super) enum Skipped {
     /// It must be the first of a batch.
     NotFirst,
     /// See [`Ran::Early`].
     Early,
     NotDone(NotDone),
+}
+
+impl<T: Into<NotDone>> From<T> for Skipped {
+    fn from(not_done: T) -> Self {
+        Self::NotDone(not_done.into())
+    }
 }
 
 impl ReplicaStore {
@@ -135,12 +142,18 @@ impl ReplicaStore {
         let wants_seen = *is_mixed || !is_complete;
         let pending = &computed.writes;
         let run = Run { app: *app, command, grant, wants_seen, is_change: true, pending };
-        let reply = self.run(now, run, out).map_err(Skipped::NotDone)?;
+        let reply = match *app {
+            backup::APP => self.run_backup(now, (n, version), command, computed, out)?,
+            _ => self.run(now, run, out)?,
+        };
         // A scan sees neither the writes of this batch nor what the replica lacks.
         if self.effects.has_scanned.get() && !(is_complete && computed.writes.is_empty()) {
             reached(Mark::ScanWaits);
             self.apps.renew(*app, &self.spare_apps);
             return Err(if is_complete { Skipped::NotFirst } else { Skipped::Early });
+        }
+        if !self.cuts.is_empty() {
+            self.guard_cuts(now, n).inspect_err(|_| self.apps.renew(*app, &self.spare_apps))?;
         }
         let mut bytes = bytes_in(&self.effects.writes);
         let seen = match wants_seen {

@@ -212,7 +212,7 @@ impl ReplicaStore {
     /// Whether the command writes a record that no peer would take, and that would so hold up each move of its partition.
     /// A long key that is stored already can still be changed and deleted.
     #[inline]
-    fn writes_what_cannot_travel(&self) -> bool {
+    pub(super) fn writes_what_cannot_travel(&self) -> bool {
         let limits = self.apps.record_limits();
         self.effects.writes.iter().any(|Entry { key, record }| {
             record.value.as_ref().is_some_and(|value| value.len() > limits.value_bytes_max)

@@ -7,6 +7,7 @@ use bytes::Bytes;
 
 use crate::actor::{Now, Outbox};
 use crate::app::Grant;
+use crate::backup;
 use crate::change::{
     Ballot, Batch, Computed, Job, Query, QueryAnswer, QueryResult, Register, Slot, Spliced,
 };
@@ -193,7 +194,9 @@ impl ReplicaStore {
             && self.acceptor.registers.get(n).is_some_and(|it| it.rests_at(previous))
             && self.is_steady(n, previous)
             && self.checkpointer.is_whole()
-            && !self.is_ahead_of(n);
+            && !self.is_ahead_of(n)
+            && self.cuts.is_empty()
+            && app != backup::APP;
         if !is_usual {
             return None;
         }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::panic::catch_unwind;
 
+use crate::backup::split_gate_key;
 use crate::id::AppId;
 use crate::key::Key;
 
@@ -28,6 +29,9 @@ impl AppPositions {
 
 /// The position of the record under a table key. If its app does not tell, it is that of the key.
 pub(crate) fn position(table_key: &[u8], of_app: impl Fn(AppId) -> Option<PositionOf>) -> Key {
+    if let Some((_, start)) = split_gate_key(table_key) {
+        return start;
+    }
     let (app, key) = table_key.split_first_chunk().unwrap_or((&[0; 4], table_key));
     let position = of_app(AppId(u32::from_be_bytes(*app)));
     let told = position.and_then(|position| catch_unwind(|| position(key)).ok());
