@@ -19,6 +19,7 @@ pub use peer_ring_sim_core::{
     Kind, Seen, Simulation, Stream, Swarm, faults, plan, run, schedule, service, simulation,
     subject, world,
 };
+pub use peer_ring_sim_entities as entities;
 #[doc(inline)]
 pub use peer_ring_sim_kv as store;
 #[doc(inline)]

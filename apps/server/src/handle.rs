@@ -2,9 +2,11 @@
 
 use std::any::Any;
 use std::ops::Deref;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use bytes::Bytes;
+use futures::future::BoxFuture;
 use peer_ring::{App, Handle};
 use tokio::sync::watch;
 
@@ -25,7 +27,12 @@ pub(crate) struct Handles {
     pub sections: watch::Receiver<Sections>,
     pub threads: u8,
     pub body_timeout: Duration,
+    /// Set when pub/sub starts.
+    pub publish: Arc<OnceLock<Publish>>,
 }
+
+/// Publishes on a topic, and returns whether the server has pub/sub.
+pub(crate) type Publish = Arc<dyn Fn(String, Bytes) -> BoxFuture<'static, bool> + Send + Sync>;
 
 impl Handles {
     pub fn of<A: App>(&self) -> Option<AppHandle<A>> {
@@ -62,6 +69,17 @@ impl<A> AppHandle<A> {
             // The server has stopped.
             Err(_) => std::future::pending().await,
         }
+    }
+
+    /// A function that publishes on the server's topics.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn publisher(&self) -> Publish {
+        let own = Arc::clone(&self.all.publish);
+        Arc::new(move |topic, payload| match own.get() {
+            Some(publish) => publish(topic, payload),
+            None => Box::pin(async { false }),
+        })
     }
 
     /// The number of threads among which [`Handle::spawn`] takes turns.

@@ -78,4 +78,6 @@ pub use handle::AppHandle;
 pub use json::json_api;
 pub use peer_ring_fronts as fronts;
 pub use running::RunningServer;
+#[doc(hidden)]
+pub use server::Part;
 pub use server::Server;

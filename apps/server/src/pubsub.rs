@@ -1,5 +1,7 @@
 //! Pub/sub as a part of a server.
 
+use std::sync::Arc;
+
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use peer_ring_kv::Kv;
@@ -23,6 +25,18 @@ impl Server {
             let section = node.settings::<PubSubSection>();
             let pubsub = PubSub::start((*node).clone(), section.settings());
             starting.modules.push(pubsub.module(section.events().unwrap_or_default()));
+            let own = pubsub.clone();
+            starting.handles.publish.get_or_init(|| {
+                Arc::new(move |topic, payload| {
+                    let own = own.clone();
+                    async move {
+                        // Like any published message, one that is refused is lost.
+                        let _ = own.publish(topic, payload).await;
+                        true
+                    }
+                    .boxed()
+                })
+            });
             starting.services.push(Box::new(pubsub));
             Ok(())
         })

@@ -77,8 +77,8 @@ impl RunningServer {
         let live = Arc::new(LiveConfig::new(node.handle(), loaded, loader, members));
         let apps = server.apps.iter().map(|app| (app.handle)(&node)).collect();
         let body_timeout = config.fronts.http.body_timeout();
-        let handles =
-            Handles { apps, sections: live.sections(), threads: config.shards(), body_timeout };
+        let (sections, threads) = (live.sections(), config.shards());
+        let handles = Handles { apps, sections, threads, body_timeout, publish: Arc::default() };
         let (mut services, handle) = (Vec::new(), node.handle());
         let serve = async {
             let (modules, services) = (Vec::new(), &mut services);

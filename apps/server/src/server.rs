@@ -90,10 +90,6 @@ pub(crate) struct Starting<'a> {
     pub node: Handle<AnyApp>,
     pub handles: &'a Handles,
     pub modules: Vec<Module>,
-    #[cfg_attr(
-        not(any(feature = "limiter", feature = "pubsub")),
-        expect(dead_code, reason = "only those have work to finish")
-    )]
     pub services: &'a mut Vec<Box<dyn Service>>,
 }
 
@@ -104,6 +100,25 @@ pub(crate) trait Service: Send + Sync {
 
     /// Finishes its work, after the fronts and before the node have stopped.
     fn finish(&self) -> BoxFuture<'_, ()>;
+}
+
+/// What a crate of peer-ring adds to one node; see [`Server::part`].
+#[doc(hidden)]
+pub struct Part {
+    /// For clients, under `/v1/NAME/`.
+    pub routes: Router,
+    /// See [`Module::admin`].
+    pub admin: Router,
+    /// See [`Service::finish`].
+    pub finish: Finish,
+}
+
+type Finish = Arc<dyn Fn() -> BoxFuture<'static, ()> + Send + Sync>;
+
+impl Service for Finish {
+    fn finish(&self) -> BoxFuture<'_, ()> {
+        self()
+    }
 }
 
 impl Server {
@@ -185,10 +200,23 @@ impl Server {
         make: impl Fn(AppHandle<A>) -> Router + Send + Sync + 'static,
     ) -> Self {
         self.add_module(name).add_start::<A>(move |starting| {
-            // Without the last slash, the route `/` would lie outside the paths that are guarded.
-            let routes = Router::new().nest(&format!("/v1/{name}/"), make(starting.handle()));
-            let module = starting.module(name);
-            module.http = std::mem::take(&mut module.http).merge(routes);
+            starting.add_routes(name, make(starting.handle()));
+            Ok(())
+        })
+    }
+
+    /// As [`Server::routes`], for a part that may fail to start, has routes for operators, and has work to finish.
+    #[doc(hidden)]
+    pub fn part<A: App>(
+        self,
+        name: &'static str,
+        start: impl Fn(AppHandle<A>) -> anyhow::Result<Part> + Send + Sync + 'static,
+    ) -> Self {
+        self.add_module(name).add_start::<A>(move |starting| {
+            let Part { routes, admin, finish } = start(starting.handle())?;
+            starting.add_routes(name, routes);
+            starting.module(name).admin = admin;
+            starting.services.push(Box::new(finish));
             Ok(())
         })
     }
@@ -294,6 +322,13 @@ impl Starting<'_> {
             self.modules.len() - 1
         });
         &mut self.modules[at]
+    }
+
+    fn add_routes(&mut self, name: &'static str, routes: Router) {
+        // Without the last slash, the route `/` would lie outside the paths that are guarded.
+        let routes = Router::new().nest(&format!("/v1/{name}/"), routes);
+        let module = self.module(name);
+        module.http = std::mem::take(&mut module.http).merge(routes);
     }
 
     /// Refuses a Redis command that would never be called, because another has its name.

@@ -3,16 +3,17 @@
 use std::path::Path;
 use std::process::Command;
 
-const FIRST_APP: &str = include_str!("../../../docs/first-app.md");
+const PLAIN_APP: &str = include_str!("../../../docs/apps.md");
 const FIRST_SIMULATION: &str = include_str!("../../../docs/first-simulation.md");
 
 #[test]
-fn the_app_of_the_readme_runs_as_it_is_shown() {
+fn the_plain_app_runs_as_it_is_shown() {
     let (_, program) = include_str!("../../first_app.rs").split_once("\n\n").unwrap();
-    for page in [include_str!("../../../README.md"), FIRST_APP] {
-        assert!(page.contains(&format!("```rust\n{program}```")), "a page shows another program");
-        assert!(page.contains("prints 1, 2 and 3"));
-    }
+    assert!(
+        PLAIN_APP.contains(&format!("```rust\n{program}```")),
+        "the page shows another program"
+    );
+    assert!(PLAIN_APP.contains("prints 1, 2 and 3"));
     let example = Command::new(env!("CARGO_BIN_EXE_first_app")).output().unwrap();
     assert!(example.status.success(), "{}", String::from_utf8_lossy(&example.stderr));
     assert_eq!(String::from_utf8_lossy(&example.stdout), "1\n2\n3\n");
@@ -22,7 +23,7 @@ fn the_app_of_the_readme_runs_as_it_is_shown() {
 fn the_examples_of_the_first_pages_print_what_those_say() {
     let programs = Path::new(env!("CARGO_BIN_EXE_first_app")).parent().unwrap();
     let folder = tempfile::tempdir().unwrap();
-    for page in [FIRST_APP, FIRST_SIMULATION] {
+    for page in [PLAIN_APP, FIRST_SIMULATION] {
         let commands: Vec<_> = page.lines().filter(|line| line.starts_with("cargo ")).collect();
         assert!(!commands.is_empty());
         for command in commands {

@@ -8,6 +8,7 @@ mod caspaxos_http;
 mod causal_kv;
 mod discovery;
 mod dnd;
+mod entities;
 mod figures;
 mod first_pages;
 mod guide;

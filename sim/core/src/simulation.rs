@@ -52,8 +52,7 @@ pub type Yours<A> = UserApp<A>;
 
 use crate::faults::{Cut, Fault, Partition};
 use crate::service::AnyServices;
-use crate::subject::Subject;
-use crate::subject::ask;
+use crate::subject::{Sizes, Subject, ask};
 use crate::topology::{Hop, NodeIndex};
 use crate::world::cluster::Cluster;
 use crate::world::time::Time;
@@ -119,16 +118,38 @@ impl Builder {
     /// When the number of nodes is not 1 to 100, or that of replicas not 1 to 16.
     #[must_use]
     pub fn app<A: App>(self, app: A) -> Campaign<UserApp<A>> {
+        let Sizes { founders, replicas, .. } = self.sizes();
+        Campaign::new(self.seed, UserApp::new(app, founders, self.spares, replicas))
+    }
+
+    /// The sizes that are set, for a subject that follows them.
+    ///
+    /// # Panics
+    /// When the number of nodes is not 1 to 100, or that of replicas not 1 to 16.
+    #[must_use]
+    pub fn sizes(&self) -> Sizes {
         let nodes = self.nodes.saturating_add(self.spares);
         assert!(self.nodes > 0 && nodes <= 100, "{nodes} is not 1 to 100 nodes");
         assert!((1..=16).contains(&self.replicas), "{} is not 1 to 16 replicas", self.replicas);
-        Campaign::new(self.seed, UserApp::new(app, self.nodes, self.spares, self.replicas))
+        Sizes { nodes, founders: self.nodes, replicas: self.replicas, shards: 1 }
     }
 
     /// Simulates a subject, which defines its own cluster sizes, workload and guarantees.
     #[must_use]
     pub fn subject<S: Subject>(self, subject: S) -> Campaign<S> {
         Campaign::new(self.seed, subject)
+    }
+}
+
+impl<S> Campaign<S> {
+    /// Its subject, for a crate that configures one of its own.
+    pub fn subject_mut(&mut self) -> &mut S {
+        &mut self.subject
+    }
+
+    /// Gives up the campaign for its subject.
+    pub fn into_subject(self) -> S {
+        self.subject
     }
 }
 

@@ -14,6 +14,7 @@ mod discovery_dns;
 mod discovery_kubernetes;
 mod discovery_registry;
 mod discovery_swim;
+mod entities;
 mod faults;
 mod founding;
 mod gathering;

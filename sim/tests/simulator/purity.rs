@@ -39,6 +39,7 @@ fn the_pure_crates_and_the_simulator_depend_on_no_runtime() {
         "peer-ring-core",
         "peer-ring-proto",
         "peer-ring-discovery-core",
+        "peer-ring-entities-core",
         "peer-ring-kv-core",
         "peer-ring-sim",
     ];

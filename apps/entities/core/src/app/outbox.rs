@@ -1,0 +1,350 @@
+//! Channels: the messages from one entity to another arrive once and in order, and leave nothing behind.
+//!
+//! ```text
+//!   sender                       courier                      receiver
+//!   turn: append  -- announced -->  Deliver(run) ----------->  skip up to the mark, take turns, raise the mark
+//!   drop messages <---------------  Ack(upto)
+//!                                   Release(upto, at) ------>  the mark becomes a floor, which expires
+//!   drop the head <---------------  Close(at)
+//! ```
+//!
+//! # Why a message arrives once
+//!
+//! 1. A **run** is the channel's first messages as they were at one reading of its clock. While the receiver has a
+//!    **mark**, it skips the messages up to that. So it takes each once, and in order.
+//! 2. The mark does not expire. It is released only after an acknowledgement has emptied the channel, and only if no later
+//!    message has raised it.
+//! 3. A paused courier may still hold a run with those messages. It has read that before the acknowledgement, which has
+//!    raised the channel's clock. The release makes that reading the receiver's **floor**, and a run that was read at the floor
+//!    or before is refused. A later run has none of those messages.
+//! 4. The head stays until the release is done. So a new channel of the pair, whatever its clock, finds that floor.
+//! 5. A floor expires `marks_for` after its own time. Where there is none, the receiver assumes the highest that could have
+//!    expired, by its clock or by what its table has collected.
+//!
+//! A run that is refused is read again, with the clock raised above the floor. So wrong clocks cost a round, and never a repeat.
+
+use peer_ring_core::actor::Wall;
+use peer_ring_core::app::Records;
+use peer_ring_core::hlc::Stamp;
+use peer_ring_core::planted;
+use serde::{Deserialize, Serialize};
+
+use crate::app::EntityApp;
+use crate::app::command::Reply;
+use crate::app::turn::Cause;
+use crate::error::EntityError;
+use crate::keys::{Address, Pair};
+use crate::records::{Channel, Letter, Mark, PARKED, Retries, Sent, Writes, load, write};
+
+/// A tail with more than this becomes a page. So an append writes little, however long the channel is.
+const TAIL_MESSAGES_MAX: usize = 64;
+const TAIL_BYTES_MAX: usize = 8 << 10;
+/// A client's call fails if it leaves more than this in a channel.
+const CHANNEL_MESSAGES_MAX: u32 = 10_000;
+const CHANNEL_BYTES_MAX: u64 = 16 << 20;
+/// Messages and timers may fill it so many times as much. Two entities that are full for each other can then drain.
+pub(super) const OVERFILL: u32 = 8;
+/// A command takes on no more work after it has written or read so much.
+const COMMAND_BYTES_MAX: usize = 1 << 20;
+
+/// The first messages of a channel.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Run {
+    /// The channel's clock when they were read.
+    pub read_at: Stamp,
+    pub messages: Vec<Sent>,
+    /// Whether the channel has more.
+    pub has_more: bool,
+}
+
+/// A step that a courier takes after a delivery.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Chore {
+    /// Drops the messages up to `upto`, notes the error of the next, and raises the clock above `floor`.
+    Ack { upto: Stamp, error: Option<(Stamp, EntityError)>, floor: Stamp },
+    /// The channel was empty after the message `upto`, when its clock read `at`.
+    Release { upto: Stamp, at: Stamp },
+    /// That release is done.
+    Close { upto: Stamp, at: Stamp },
+}
+
+/// What a channel needs next.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Next {
+    Deliver(Run),
+    Chore(Chore),
+    /// A reading at this time.
+    Wait(Wall),
+    Parked,
+    Nothing,
+}
+
+impl Chore {
+    /// Only reads the next run.
+    pub const READ: Self = Self::Ack { upto: Stamp::ZERO, error: None, floor: Stamp::ZERO };
+
+    /// The entity in whose partition it runs.
+    pub fn place<'a>(&self, pair: &'a Pair) -> &'a Address {
+        if let Self::Release { .. } = self { &pair.to } else { &pair.from }
+    }
+}
+
+impl Channel {
+    /// What it needs at the time `now`. Its first page, if it has any, is `page`.
+    pub(crate) fn next(self, now: Wall, page: Option<Vec<Sent>>) -> Next {
+        let (read_at, has_more) = (self.clock, !self.pages.is_empty());
+        match page {
+            _ if self.count == 0 => Next::Chore(Chore::Release { upto: self.last, at: self.clock }),
+            _ if self.due == PARKED => Next::Parked,
+            _ if self.trouble.is_some() && self.due > now => Next::Wait(self.due),
+            Some(messages) => Next::Deliver(Run { read_at, messages, has_more }),
+            None if has_more => Next::Wait(now),
+            None => Next::Deliver(Run { read_at, messages: self.tail, has_more }),
+        }
+    }
+
+    pub(super) fn first_page(
+        &self,
+        records: &mut Records<'_>,
+        pair: &Pair,
+    ) -> Result<Option<Vec<Sent>>, EntityError> {
+        let missing = || EntityError::Unreadable("a page of this outbox is missing".to_owned());
+        let page = |number| load(records, &pair.page_key(number))?.ok_or_else(missing);
+        self.pages.clone().next().map(page).transpose()
+    }
+
+    fn tick(&mut self, records: &Records<'_>, floor: Stamp) -> Stamp {
+        self.clock = self.clock.max(floor).next().max(records.version().unwrap_or_default().stamp);
+        self.clock
+    }
+
+    /// Drops the messages up to `upto`. Returns whether there were any.
+    pub(super) fn drop_upto(
+        &mut self,
+        records: &mut Records<'_>,
+        pair: &Pair,
+        upto: Stamp,
+    ) -> Result<bool, EntityError> {
+        let before = self.count;
+        let mut page = self.first_page(records, pair)?;
+        let messages = page.as_mut().unwrap_or(&mut self.tail);
+        for (_, letter) in messages.drain(..messages.partition_point(|it| it.0 <= upto)) {
+            self.count -= 1;
+            self.bytes -= letter.arguments.len() as u64;
+        }
+        if self.count == before {
+            return Ok(false);
+        }
+        match page {
+            Some(rest) if rest.is_empty() => {
+                records.delete(pair.page_key(self.pages.start));
+                self.pages.start += 1;
+            }
+            Some(rest) => records.put(pair.page_key(self.pages.start), write(&rest)),
+            None => {}
+        }
+        (self.trouble, self.due) = (None, records.wall());
+        self.tick(records, Stamp::ZERO);
+        Ok(true)
+    }
+}
+
+/// Adds messages to channels of one sender. `is_client` says which limit holds; `None` stands for none.
+pub(super) fn append(
+    records: &mut Records<'_>,
+    all: Vec<(Pair, Vec<Letter>)>,
+    is_client: Option<bool>,
+    writes: &mut Writes,
+) -> Result<(), EntityError> {
+    let keys: Vec<_> = all.iter().map(|(pair, _)| pair.channel_key()).collect();
+    keys.iter().for_each(|key| records.prefetch(key, &keys));
+    for (key, (pair, letters)) in keys.into_iter().zip(all) {
+        let mut channel: Channel = load(records, &key)?.unwrap_or_default();
+        if channel.count == 0 {
+            channel.due = records.wall();
+        }
+        for letter in letters {
+            let bytes: usize = channel.tail.iter().map(|it| it.1.arguments.len()).sum();
+            if channel.tail.len() >= TAIL_MESSAGES_MAX || bytes >= TAIL_BYTES_MAX {
+                writes.put(
+                    pair.page_key(channel.pages.end),
+                    write(&std::mem::take(&mut channel.tail)),
+                );
+                channel.pages.end += 1;
+            }
+            channel.last = channel.tick(records, Stamp::ZERO);
+            channel.count += 1;
+            channel.bytes += letter.arguments.len() as u64;
+            channel.tail.push((channel.last, letter));
+        }
+        let is_over = |times: u32| {
+            channel.count > times * CHANNEL_MESSAGES_MAX
+                || channel.bytes > u64::from(times) * CHANNEL_BYTES_MAX
+        };
+        if is_client.is_some_and(|is_client| is_over(if is_client { 1 } else { OVERFILL })) {
+            return Err(EntityError::Full(format!(
+                "the outbox of {} is full of messages for {}",
+                pair.from, pair.to
+            )));
+        }
+        writes.put(key, write(&channel));
+    }
+    Ok(())
+}
+
+impl EntityApp {
+    /// Handles the messages of a run, up to the first that cannot be handled.
+    pub(super) fn deliver(
+        &self,
+        records: &mut Records<'_>,
+        pair: &Pair,
+        run: &Run,
+        agreed: u16,
+    ) -> Result<Reply, EntityError> {
+        let key = pair.mark_key();
+        let mut mark = self.mark(records, &key)?;
+        if planted!("entity-floor-is-ignored", run.read_at <= mark.floor, false) {
+            return Ok(Reply::Stale { floor: mark.floor });
+        }
+        let (mut ran, mut refused, mut bytes, mut error) = (0, 0, 0, None);
+        let skipped = planted!("entity-mark-is-ignored", mark.last, Stamp::ZERO);
+        for (stamp, letter) in run.messages.iter().filter(|it| it.0 > skipped) {
+            match self.take_turn(records, &pair.to, letter, Cause::Message(*stamp), agreed) {
+                Ok(taken) => {
+                    (mark.last, ran) = (*stamp, ran + 1);
+                    refused += u32::from(taken.is_refused);
+                    bytes += taken.bytes;
+                }
+                Err(_) if planted!("entity-message-overtakes") => continue,
+                Err(why) => error = Some((*stamp, why)),
+            }
+            if error.is_some() || bytes >= COMMAND_BYTES_MAX {
+                break;
+            }
+        }
+        if ran > 0 {
+            let expires =
+                planted!("entity-mark-expires", None, Some(records.wall().after(self.marks_for)));
+            records.put_until(key, write(&mark), expires);
+        }
+        Ok(Reply::Delivered { upto: mark.last, ran, refused, error })
+    }
+
+    /// The mark under `key`. One that is released has only a floor.
+    fn mark(&self, records: &mut Records<'_>, key: &[u8]) -> Result<Mark, EntityError> {
+        let expires = records.freshness(key).and_then(|(it, _)| it.expiry());
+        if planted!("entity-mark-expires", expires.is_none(), true)
+            && let Some(mark) = load(records, key)?
+        {
+            return Ok(mark);
+        }
+        // A floor is stored as its expiry. That may be behind this clock, or ahead of it.
+        let expired = planted!(
+            "entity-floor-is-forgotten",
+            records.wall().max(records.collected_to().wall()),
+            Wall(0)
+        );
+        let kept_ms = u64::try_from(self.marks_for.as_millis()).unwrap_or(u64::MAX);
+        let floor = Stamp::at(Wall(expires.unwrap_or(expired).0.saturating_sub(kept_ms)));
+        Ok(Mark { last: Stamp::ZERO, floor })
+    }
+
+    pub(super) fn do_chores(
+        &self,
+        records: &mut Records<'_>,
+        chores: Vec<(Pair, Chore)>,
+    ) -> Vec<Option<Next>> {
+        let key = |(pair, chore): &(Pair, Chore)| match chore {
+            Chore::Release { .. } => pair.mark_key(),
+            Chore::Ack { .. } | Chore::Close { .. } => pair.channel_key(),
+        };
+        let (keys, mut bytes) = (Vec::from_iter(chores.iter().map(key)), 0);
+        keys.iter().for_each(|key| records.prefetch(key, &keys));
+        let each = |((pair, chore), key): ((Pair, Chore), Vec<u8>)| {
+            let is_here = records.positions().contains(&crate::keys::position(&key).position());
+            if !is_here || bytes >= COMMAND_BYTES_MAX {
+                return None;
+            }
+            let next = match chore {
+                Chore::Ack { upto, error, floor } => {
+                    acknowledge(records, &pair, &key, (upto, error), floor)
+                }
+                Chore::Release { upto, at } => self.release(records, &key, upto, at),
+                Chore::Close { upto, at } => close(records, &key, upto, at),
+            };
+            if let Ok(Next::Deliver(run)) = &next {
+                bytes += run.messages.iter().map(|it| it.1.arguments.len()).sum::<usize>();
+            }
+            // A later release may be able to read it.
+            Some(next.unwrap_or_else(|_| Next::Wait(records.wall().after(self.marks_for))))
+        };
+        chores.into_iter().zip(keys).map(each).collect()
+    }
+
+    fn release(
+        &self,
+        records: &mut Records<'_>,
+        key: &[u8],
+        upto: Stamp,
+        at: Stamp,
+    ) -> Result<Next, EntityError> {
+        let mark = self.mark(records, key)?;
+        if at > mark.floor && planted!("entity-release-drops-a-later-mark", mark.last <= upto, true)
+        {
+            records.put_until(key, Vec::new(), Some(Wall(at.wall().0 + 1).after(self.marks_for)));
+        }
+        Ok(Next::Chore(Chore::Close { upto, at }))
+    }
+}
+
+fn acknowledge(
+    records: &mut Records<'_>,
+    pair: &Pair,
+    key: &[u8],
+    (upto, error): (Stamp, Option<(Stamp, EntityError)>),
+    floor: Stamp,
+) -> Result<Next, EntityError> {
+    let Some(mut channel) = load::<Channel>(records, key)? else { return Ok(Next::Nothing) };
+    let mut has_changed = channel.drop_upto(records, pair, upto)?;
+    let page = channel.first_page(records, pair)?;
+    let first = page.as_ref().unwrap_or(&channel.tail).first().map(|it| it.0);
+    if let Some((_, error)) = error.filter(|it| Some(it.0) == first) {
+        channel.due = Retries::OF_METHODS.note(
+            &mut channel.trouble,
+            &error.to_string(),
+            error.is_poison(),
+            records.wall(),
+        );
+        has_changed = true;
+    }
+    if first.is_some() && channel.clock <= floor {
+        channel.tick(records, floor);
+        has_changed = true;
+    }
+    if has_changed {
+        records.put(key, write(&channel));
+    }
+    Ok(channel.next(records.wall(), page))
+}
+
+fn close(
+    records: &mut Records<'_>,
+    key: &[u8],
+    upto: Stamp,
+    at: Stamp,
+) -> Result<Next, EntityError> {
+    match load::<Channel>(records, key)? {
+        Some(it)
+            if planted!(
+                "entity-close-drops-a-later-message",
+                (it.last, it.clock) != (upto, at),
+                false
+            ) =>
+        {
+            return Ok(it.next(records.wall(), None));
+        }
+        Some(_) => _ = records.delete(key),
+        None => {}
+    }
+    Ok(Next::Nothing)
+}

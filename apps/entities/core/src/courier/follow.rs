@@ -1,0 +1,234 @@
+//! What a courier does after a command has ended.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use peer_ring_core::actor::{Instant, Outbox, Wall};
+use peer_ring_core::hlc::Stamp;
+use peer_ring_core::id::PartitionId;
+use peer_ring_core::service::{Out, OutOf};
+
+use crate::app::command::{Outcome, Reply};
+use crate::app::outbox::{Chore, Next};
+use crate::courier::hear::NO_ROOM_PAUSE;
+use crate::courier::tasks::Step;
+use crate::courier::{Asked, Courier, Event, StartedEffect};
+use crate::error::EntityError;
+use crate::keys::{self, JobName};
+
+/// Chores that nothing waits for are sent at multiples of these, so that those of a partition share a command.
+const ACK_EVERY: Duration = Duration::from_millis(200);
+const RELEASE_EVERY: Duration = Duration::from_millis(500);
+/// The pause after a failed command doubles from the first to the second.
+const RETRY_MIN: Duration = Duration::from_millis(10);
+const RETRY_MAX: Duration = Duration::from_secs(2);
+
+impl Courier {
+    pub(super) fn follow(
+        &mut self,
+        number: u64,
+        reply: Result<Reply, EntityError>,
+        out: &mut Outbox<OutOf<Self>>,
+    ) {
+        match (self.asked.remove(&number), reply) {
+            (Some(Asked::Peek(partition)), reply) => {
+                let found = if let Ok(Reply::Peeked(found)) = &reply { Some(found) } else { None };
+                self.peeks_under_way -= 1;
+                self.peeks.end(self.now, partition, found);
+                found.into_iter().for_each(|found| self.take_peeked(partition, found));
+            }
+            (Some(Asked::Versions), Ok(Reply::Versions(stored))) => {
+                self.versions.end_storing(Some(&stored))
+            }
+            (Some(Asked::Versions), _) => self.versions.end_storing(None),
+            (Some(Asked::Tasks(partition, keys)), Ok(reply)) => {
+                self.failing.remove(&partition);
+                match reply {
+                    Reply::Chores(all) => {
+                        keys.iter().zip(all).for_each(|(key, next)| self.end_chore(key, next))
+                    }
+                    reply => self.end_step(&keys[0], reply, out),
+                }
+            }
+            (Some(Asked::Tasks(partition, keys)), Err(error)) => {
+                self.fail(partition, &keys, &error)
+            }
+            (None, _) => {}
+        }
+    }
+
+    /// Takes the outcome of an effect's function.
+    pub(super) fn finish(&mut self, key: &Bytes, outcome: Outcome) {
+        if let Some(task) = self.tasks.get(key)
+            && let Step::Start(job) = &task.step
+        {
+            task.step = Step::Finish(job.clone(), outcome);
+            self.tasks.plan(key, self.now.tick);
+        }
+    }
+
+    /// Plans the next step of a channel.
+    pub(super) fn go_on(&mut self, key: &Bytes, next: Next) {
+        let Some(task) = self.tasks.get(key) else { return };
+        let (Step::Deliver(pair, _) | Step::Chore(pair, _)) = &task.step else { return };
+        let (pair, now) = (pair.clone(), self.now.tick);
+        task.failures = 0;
+        let (step, at) = match next {
+            Next::Deliver(run) => (Step::Deliver(pair, run), now),
+            Next::Chore(chore) => {
+                let every = if let Chore::Ack { .. } = chore { ACK_EVERY } else { RELEASE_EVERY };
+                let step = Step::Chore(pair, chore);
+                let at = self.next_multiple(every, self.peeks.partitions.of(step.position()));
+                (step, at)
+            }
+            Next::Wait(due) => (Step::Chore(pair, Chore::READ), self.instant_of(due)),
+            Next::Parked => return self.leave_to_peeks(key),
+            Next::Nothing => return self.tasks.remove(key),
+        };
+        self.tasks.get(key).into_iter().zip([step]).for_each(|(task, step)| task.step = step);
+        self.tasks.plan(key, at);
+    }
+
+    /// Plans a task again after a pause. If room is short, it makes way for others.
+    pub(super) fn try_again(&mut self, key: &Bytes) {
+        let is_crowded = self.tasks.is_crowded(key);
+        let Some(task) = self.tasks.get(key) else { return };
+        if is_crowded && !matches!(task.step, Step::Finish(..)) {
+            return self.leave_to_peeks(key);
+        }
+        let pause = RETRY_MIN.saturating_mul(1 << task.failures.min(16)).min(RETRY_MAX);
+        task.failures += 1;
+        self.tasks.plan(key, self.now.tick + pause);
+    }
+
+    fn leave_to_peeks(&mut self, key: &[u8]) {
+        self.tasks.remove(key);
+        self.peeks
+            .want(self.peeks.partitions.of(keys::position(key)), self.now.tick + NO_ROOM_PAUSE);
+    }
+
+    /// The partitions take turns.
+    fn next_multiple(&self, every: Duration, partition: PartitionId) -> Instant {
+        let every = every.as_nanos() as u64;
+        let offset = every / u64::from(self.peeks.partitions.count()) * u64::from(partition.0);
+        Instant((self.now.tick.0 + offset + 1).next_multiple_of(every) - offset)
+    }
+
+    fn fail(&mut self, partition: PartitionId, keys: &[Bytes], error: &EntityError) {
+        self.failing.entry(partition).or_insert(self.now.tick);
+        for key in keys {
+            let step = self.tasks.get(key).map(|it| &it.step);
+            let is_finish = matches!(step, Some(Step::Finish(..)));
+            if matches!(step, Some(Step::Start(job)) if !job.is_timer()) {
+                self.effects_running -= 1;
+            }
+            match error {
+                // What it holds may be replaced.
+                EntityError::Restoring if !is_finish => self.leave_to_peeks(key),
+                _ => self.try_again(key),
+            }
+        }
+    }
+
+    fn end_chore(&mut self, key: &Bytes, next: Option<Next>) {
+        let Some(task) = self.tasks.get(key) else { return };
+        let upto = match (&next, &task.step) {
+            (Some(Next::Chore(Chore::Release { upto, .. } | Chore::Close { upto, .. })), _)
+            | (
+                Some(Next::Nothing),
+                Step::Chore(_, Chore::Ack { upto, .. } | Chore::Close { upto, .. }),
+            ) => *upto,
+            _ => Stamp::LIMIT,
+        };
+        match next {
+            None => self.try_again(key),
+            // A message was announced after the chore had run.
+            Some(_) if task.heard > upto => self.go_on(key, Next::Wait(Wall(0))),
+            Some(Next::Wait(due))
+                if due > self.now.wall.after(RETRY_MAX) && self.tasks.is_crowded(key) =>
+            {
+                self.leave_to_peeks(key)
+            }
+            Some(next) => self.go_on(key, next),
+        }
+    }
+
+    fn end_step(&mut self, key: &Bytes, reply: Reply, out: &mut Outbox<OutOf<Self>>) {
+        let Some(task) = self.tasks.get(key) else { return };
+        let mut say = |event| out.push(Out::Event(event));
+        let (chore, is_urgent) = match (&task.step, reply) {
+            (Step::Deliver(pair, run), Reply::Delivered { upto, ran, refused, error }) => {
+                self.counts.messages += u64::from(ran);
+                self.counts.refused += u64::from(refused);
+                if let Some((sent, _)) = run.messages.first().filter(|_| ran > 0) {
+                    say(Event::Delivered(Duration::from_millis(
+                        self.now.wall.0.saturating_sub(sent.wall().0),
+                    )));
+                }
+                if let Some((_, error)) = &error {
+                    self.counts.failed += 1;
+                    let what = format!("a message from {} to {}", pair.from, pair.to);
+                    say(Event::Failed { what, error: error.to_string() });
+                }
+                // The mark may be of a channel that was lost together with a majority.
+                let last = run.messages.last().map_or(Stamp::ZERO, |it| it.0);
+                let is_urgent = upto < last || run.has_more || task.heard > last;
+                (Chore::Ack { upto: upto.min(last), error, floor: Stamp::ZERO }, is_urgent)
+            }
+            (Step::Deliver(..), Reply::Stale { floor }) => {
+                (Chore::Ack { upto: Stamp::ZERO, error: None, floor }, true)
+            }
+            (Step::Start(job), Reply::Claimed(letter)) => {
+                let JobName::Effect(id) = job.name else {
+                    unreachable!("only effects are claimed")
+                };
+                return say(Event::Effect(StartedEffect {
+                    ticket: key.clone(),
+                    id,
+                    of: job.of.clone(),
+                    letter,
+                }));
+            }
+            (Step::Start(job) | Step::Finish(job, _), reply) => {
+                let (is_timer, is_early) = (job.is_timer(), matches!(reply, Reply::Early));
+                match reply {
+                    Reply::Fired { due, is_refused } => {
+                        self.counts.timers += 1;
+                        self.counts.refused += u64::from(is_refused);
+                        say(Event::Fired(
+                            due,
+                            Duration::from_millis(self.now.wall.0.saturating_sub(due.0)),
+                        ));
+                    }
+                    Reply::PutOff { error, is_parked } => {
+                        self.counts.failed += 1;
+                        let (what, parked) = (
+                            if is_timer { "a timer" } else { "an effect" },
+                            if is_parked { ", now parked," } else { "" },
+                        );
+                        say(Event::Failed { what: format!("{what} of {}{parked}", job.of), error });
+                    }
+                    _ => {
+                        self.counts.effects +=
+                            u64::from(matches!(task.step, Step::Finish(_, Ok(_))))
+                    }
+                }
+                let job = job.clone();
+                let is_again = std::mem::take(&mut task.heard) != Stamp::ZERO;
+                task.step = Step::Start(job);
+                match is_early {
+                    true => self.try_again(key),
+                    false if is_again => self.tasks.plan(key, self.now.tick),
+                    false => self.tasks.remove(key),
+                }
+                self.effects_running -= usize::from(!is_timer);
+                return;
+            }
+            (Step::Deliver(..) | Step::Chore(..), _) => return self.try_again(key),
+        };
+        self.go_on(key, Next::Chore(chore));
+        if is_urgent {
+            self.tasks.plan(key, self.now.tick);
+        }
+    }
+}

@@ -1,0 +1,194 @@
+//! Runs a node's courier, and does what it orders: effects, published messages and log lines.
+
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+use std::task::Waker;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use peer_ring::{Callers, Handle, ServiceHandle};
+use peer_ring_core::panic::text_of;
+use peer_ring_entities_core::EntityApp;
+use peer_ring_entities_core::internal::{Courier, CourierSettings, Event, Request, StartedEffect};
+use peer_ring_server::{Problems, Section};
+use serde::{Deserialize, Serialize};
+use tokio::sync::mpsc;
+use tokio::task::{LocalSet, spawn_local};
+use tokio::time::{sleep, timeout};
+
+use crate::effects::Effects;
+use crate::metrics::{CourierMetrics, Delays};
+
+/// An effect's lease is so much longer than its timeout, for the change that ends it.
+const LEASE_MARGIN: Duration = Duration::from_secs(5);
+const WARN_EVERY: Duration = Duration::from_secs(1);
+/// The most published messages that wait for pub/sub.
+const UNPUBLISHED_MAX: usize = 16_384;
+
+/// The block `entities` of the configuration.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+#[non_exhaustive]
+pub struct EntitySettings {
+    /// How many effects run at once on this node.
+    pub effects_max: usize,
+    /// How long an attempt of an effect may take. If its node dies, the next begins five seconds after that.
+    pub effect_timeout_ms: u64,
+}
+
+/// The courier of a node. It runs until the node stops. A server has one by itself.
+#[derive(Clone, Debug)]
+pub struct RunningCourier(ServiceHandle<Courier, Events>);
+
+/// Publishes on a topic, and returns whether the node has pub/sub.
+pub(crate) type Publish = Arc<dyn Fn(String, Bytes) -> BoxFuture<'static, bool> + Send + Sync>;
+
+/// Takes the courier's events, under its lock.
+pub(crate) struct Events {
+    /// `None` once the node has stopped.
+    queues: Option<(mpsc::UnboundedSender<StartedEffect>, mpsc::Sender<(String, Bytes)>)>,
+    pub delays: Delays,
+    pub unpublished: u64,
+    warned_at: Option<Instant>,
+    unsaid: u64,
+}
+
+impl RunningCourier {
+    /// Starts the courier of a node that runs an [`EntityApp`]. Without it, no timer fires and no message is delivered there.
+    ///
+    /// # Errors
+    /// The node has one already, or the thread for effects cannot be started.
+    pub fn start(
+        handle: &Handle<EntityApp>,
+        effects: Effects,
+        settings: &EntitySettings,
+    ) -> std::io::Result<Self> {
+        Self::publishing(handle, effects, settings, Arc::new(|_, _| Box::pin(async { false })))
+    }
+
+    pub(crate) fn publishing(
+        handle: &Handle<EntityApp>,
+        effects: Effects,
+        settings: &EntitySettings,
+        publish: Publish,
+    ) -> std::io::Result<Self> {
+        // The courier bounds the effects.
+        let ((started, to_run), (published, to_publish)) =
+            (mpsc::unbounded_channel(), mpsc::channel(UNPUBLISHED_MAX));
+        let events = Events {
+            queues: Some((started, published)),
+            delays: Delays::new(),
+            unpublished: 0,
+            warned_at: None,
+            unsaid: 0,
+        };
+        let limit = Duration::from_millis(settings.effect_timeout_ms);
+        let settings =
+            CourierSettings { effects_max: settings.effects_max, lease: limit + LEASE_MARGIN };
+        let courier =
+            handle.start_service(|start| Courier::new(handle.app(), start, settings), events);
+        let courier =
+            courier.ok_or_else(|| std::io::Error::other("this node has a courier already"))?;
+        handle.register(|registry| {
+            registry.register_collector(Box::new(CourierMetrics(courier.clone())))
+        });
+        handle.spawn(move || pass_on(to_publish, publish));
+        let (runtime, own) =
+            (tokio::runtime::Builder::new_current_thread().enable_all().build()?, courier.clone());
+        let thread = std::thread::Builder::new().name("effects".to_owned());
+        thread.spawn(move || {
+            LocalSet::new().block_on(&runtime, run_effects(to_run, effects, limit, own))
+        })?;
+        Ok(Self(courier))
+    }
+
+    /// Begins no more effects, and waits for those that run. Otherwise they are repeated when their leases end.
+    pub async fn finish(&self) {
+        self.0.tell(Request::HoldEffects);
+        while self.0.lock().service.effects_running() > 0 {
+            sleep(Duration::from_millis(10)).await;
+        }
+    }
+}
+
+async fn run_effects(
+    mut to_run: mpsc::UnboundedReceiver<StartedEffect>,
+    effects: Effects,
+    limit: Duration,
+    courier: ServiceHandle<Courier, Events>,
+) {
+    while let Some(StartedEffect { ticket, id, letter, .. }) = to_run.recv().await {
+        let (attempt, courier) =
+            (AssertUnwindSafe(effects.run(id, letter)).catch_unwind(), courier.clone());
+        spawn_local(async move {
+            let outcome = match timeout(limit, attempt).await {
+                Ok(Ok(outcome)) => outcome,
+                Ok(Err(panic)) => Err(format!("its function panicked: {}", text_of(&*panic))),
+                Err(_) => Err(format!("its function has not returned within {limit:?}")),
+            };
+            courier.tell(Request::Finished(ticket, outcome));
+        });
+    }
+}
+
+async fn pass_on(mut to_publish: mpsc::Receiver<(String, Bytes)>, publish: Publish) {
+    let mut has_warned = false;
+    while let Some((topic, json)) = to_publish.recv().await {
+        if !publish(topic, json).await && !std::mem::replace(&mut has_warned, true) {
+            tracing::warn!(
+                "entities publish, and nobody can subscribe: add `.store().pubsub()` to the Server"
+            );
+        }
+    }
+}
+
+impl Callers<Event> for Events {
+    fn deliver(&mut self, event: Event, _: &mut Vec<Waker>) {
+        let Some((started, published)) = &self.queues else { return };
+        match event {
+            // If the thread is gone, the lease ends.
+            Event::Effect(effect) => _ = started.send(effect),
+            Event::Publish(topic, json) => {
+                self.unpublished += u64::from(published.try_send((topic, json)).is_err())
+            }
+            Event::Fired(_, late) => self.delays.timers.observe(late.as_secs_f64()),
+            Event::Delivered(delay) => self.delays.messages.observe(delay.as_secs_f64()),
+            Event::Failed { .. } if self.warned_at.is_some_and(|at| at.elapsed() < WARN_EVERY) => {
+                self.unsaid += 1
+            }
+            Event::Failed { what, error } => {
+                self.warned_at = Some(Instant::now());
+                let others = std::mem::take(&mut self.unsaid);
+                tracing::warn!(
+                    others,
+                    "{what} has failed: {error:?}; see the command `entity parked`"
+                );
+            }
+        }
+    }
+
+    fn stop(&mut self, _: &mut Vec<Waker>) {
+        self.queues = None;
+    }
+}
+
+impl Default for EntitySettings {
+    fn default() -> Self {
+        Self { effects_max: 64, effect_timeout_ms: 20_000 }
+    }
+}
+
+impl Section for EntitySettings {
+    const NAME: &'static str = "entities";
+
+    fn check(&self, problems: &mut Problems) {
+        if !(1..=4_096).contains(&self.effects_max) {
+            problems.add("effects_max", "it is not 1 to 4096");
+        }
+        if !(1..=3_600_000).contains(&self.effect_timeout_ms) {
+            problems.add("effect_timeout_ms", "it is not 1ms to 1h");
+        }
+    }
+}
