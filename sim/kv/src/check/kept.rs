@@ -139,7 +139,7 @@ mod tests {
         kept.see(now, &done((3, 4), Call::Delete, None, 10));
         kept.see(now, &done((5, 6), Call::Get, Some(7), 30));
         kept.see(now, &unknown(7, put(9)));
-        assert_eq!(kept.0, [(0, (version(20), now))].into());
+        assert_eq!(kept.newest, [(0, (version(20), now))].into());
     }
 
     #[test]
@@ -158,7 +158,8 @@ mod tests {
         let (namespace, quorum) = Default::default();
         let reply = simulation.ask("n1", Command { namespace, quorum, action });
         let Ok(Reply::Done { version, .. }) = reply else { panic!("two of three are there") };
-        let kept = Kept([(0, (version, simulation.world().now()))].into());
+        let kept =
+            Kept { newest: [(0, (version, simulation.world().now()))].into(), ..Kept::default() };
         let verdict = |simulation: &Simulation<Kv>| kept.check_repaired(simulation.world());
         assert_eq!(verdict(&simulation), Ok(()), "n1 still waits for n3");
         simulation.run_for(Duration::from_secs(4));
