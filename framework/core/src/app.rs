@@ -127,6 +127,9 @@ pub trait App: Clone + Send + 'static {
     /// The partition's primary runs the command with its plan, preferably a [`Plan::primary`]. Its
     /// key and reply are ignored. It must be safe to run late, or twice concurrently, which can
     /// happen when the primary changes. If a tick fails, the next one does the remaining work.
+    ///
+    /// Each partition has its turn at a fixed point of the interval, by the wall clock. So a restart or a new
+    /// primary does not begin the interval anew. A turn at which no primary is running is skipped.
     fn tick(&self) -> Option<(Duration, Self::Command)> {
         None
     }

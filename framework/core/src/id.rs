@@ -272,6 +272,24 @@ pub struct CallerId(pub u64);
 impl CallerId {
     /// No caller: marks the node's own commands, whose replies are ignored.
     pub const NOBODY: Self = Self(u64::MAX);
+    /// The callers from here to [`Self::NOBODY`] stand for the ticks of a shard's apps.
+    const FIRST_TICK: u64 = u64::MAX - (1 << 16);
+
+    /// The caller of the tick with this index.
+    pub(crate) fn of_tick(index: usize) -> Self {
+        Self(Self::FIRST_TICK + index as u64)
+    }
+
+    /// The inverse of [`Self::of_tick`].
+    pub(crate) fn tick(self) -> Option<usize> {
+        usize::try_from(self.0.checked_sub(Self::FIRST_TICK)?).ok().filter(|_| self != Self::NOBODY)
+    }
+
+    /// Whether the command is the node's own, so that nobody reads its reply.
+    #[inline]
+    pub(crate) fn is_own(self) -> bool {
+        self.0 >= Self::FIRST_TICK
+    }
 }
 
 /// A [namespace](crate::app::App::namespace) as peers know it: the xxh3-64 hash of its name.

@@ -5,6 +5,7 @@ pub mod actor_host;
 pub mod app_panics;
 mod callers;
 pub mod control_port;
+pub mod failed_ticks;
 pub(crate) mod late;
 pub(crate) mod listeners;
 mod losses;

@@ -77,6 +77,10 @@ impl Digested for ShardOut {
                 into.push(6);
                 put_shown(into, format_args!("{panic:?}"));
             }
+            Self::TickFailed { app, failure } => {
+                into.push(17);
+                put_shown(into, format_args!("{app} {failure:?}"));
+            }
             Self::Load(load) => {
                 into.push(8);
                 put_shown(into, format_args!("{load:?}"));

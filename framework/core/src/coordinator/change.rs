@@ -243,7 +243,7 @@ impl Coordinator {
             (ticket, Command { app: op.app, bytes: op.command.clone(), is_mixed, is_plain })
         };
         let change = op.ticket().map(command);
-        let has_caller = op.client != Client::Caller(CallerId::NOBODY);
+        let has_caller = !matches!(op.client, Client::Caller(it) if it.is_own());
         let (id, deadline) = (self.id_for(&op), op.deadline);
         let waiting = Waiting { id, deadline, change, has_caller, needs: Needs::Outcome };
         let register = self.register_of(&op);

@@ -209,6 +209,7 @@ fn waits_for(message: &HeldMessage) -> WaitsFor {
             | ShardOut::Report(Report::OtherRing(_) | Report::Suspect { .. })
             | ShardOut::Lost(..)
             | ShardOut::AppPanicked(_)
+            | ShardOut::TickFailed { .. }
             | ShardOut::RolledBack(_)
             | ShardOut::Persist(_)
             | ShardOut::Parcel { .. }

@@ -350,6 +350,7 @@ impl Cluster {
                 ShardOut::Lost(_, Loss::Unchecked) => {}
                 ShardOut::Lost(partition, loss) => panic!("{partition} has lost records: {loss:?}"),
                 ShardOut::RolledBack(partition) => panic!("{partition} is rolled back"),
+                ShardOut::TickFailed { app, failure } => panic!("a tick of {app}: {failure}"),
                 ShardOut::AppPanicked(panic) => panic!("{panic:?}"),
                 ShardOut::Reply { caller, result, hints } => {
                     self.hints = hints;

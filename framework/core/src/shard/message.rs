@@ -130,6 +130,13 @@ pub enum ShardOut {
     Report(Report),
     /// Log that an app panicked.
     AppPanicked(AppPanic),
+    /// Log and count that an app's tick has failed in one partition.
+    TickFailed {
+        /// The app's name.
+        app: &'static str,
+        /// The cause.
+        failure: Failure,
+    },
     /// A replica has found that it runs on an earlier state of its disk, and recovers.
     RolledBack(PartitionId),
     /// A new generation has cost a replica records.

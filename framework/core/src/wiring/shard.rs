@@ -28,7 +28,7 @@ use crate::handoff::incoming::{self, IncomingHandoff};
 use crate::handoff::outgoing::{self, OutgoingHandoff};
 use crate::handoff::poll::{self, HintPoll};
 use crate::handoff::transfer::{self, Counters, TransferWindow};
-use crate::id::{ActorId, CallerId, Epoch, NodeId, PartitionId, RequestId, Seat};
+use crate::id::{ActorId, Epoch, NodeId, PartitionId, RequestId, Seat};
 use crate::key::Partitions;
 use crate::memory::Memory;
 use crate::peer::Lane;
@@ -355,10 +355,9 @@ impl Shard {
         self.sweep(now);
         self.sort(now);
         while let Some(ring) = &self.ring
-            && let Some(ask) = self.ticks.next(now, ring)
+            && let Some((caller, ask)) = self.ticks.next(now, ring)
         {
-            let input = coordinator::In::Ask { caller: CallerId::NOBODY, ask };
-            self.steps.push_back(Step::Coordinator(input));
+            self.steps.push_back(Step::Coordinator(coordinator::In::Ask { caller, ask }));
         }
         self.run(now, out);
         self.report(now, out);

@@ -12,6 +12,7 @@ mod split;
 mod steady;
 mod storm;
 mod suspects;
+mod ticks;
 
 use std::time::Duration;
 

@@ -21,6 +21,7 @@ use crate::host::actor_host::{ActorHost, Inputs, NodePort};
 use crate::host::app_panics::AppPanics;
 use crate::host::callers::Callers;
 use crate::host::control_port::ControlHost;
+use crate::host::failed_ticks::FailedTicks;
 use crate::host::listeners::Listeners;
 use crate::host::losses::{Rollbacks, log_loss};
 use crate::host::peer_links::{PeerLinks, Urgency};
@@ -129,6 +130,7 @@ pub(crate) struct Home {
     pub listeners: Arc<Listeners>,
     pub tap: Tap,
     pub slow: Arc<SlowLog>,
+    pub failed_ticks: Arc<FailedTicks>,
 }
 
 impl ShardPort {
@@ -338,6 +340,9 @@ impl NodePort<Shard> for ShardPort {
             }
             ShardOut::Report(report) => self.tell(report),
             ShardOut::AppPanicked(panic) => self.panics.tell(now, &panic),
+            ShardOut::TickFailed { app, failure } => {
+                self.home.iter().for_each(|home| home.failed_ticks.note(now.tick, app, &failure));
+            }
             ShardOut::RolledBack(partition) => self.rollbacks.log(now.tick, partition),
             ShardOut::Lost(partition, loss) => log_loss(partition, loss),
             ShardOut::Announce { app, records } => {

@@ -374,7 +374,7 @@ impl NodeParts {
             left: self.left,
             view: self.view,
             links: self.links,
-            metrics: NodeMetrics::new(),
+            metrics: NodeMetrics::new(self.failed_ticks),
             started: Instant::now(),
             stopper: self.stopper,
             past: self.past,

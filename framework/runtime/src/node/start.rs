@@ -13,6 +13,7 @@ use peer_ring_core::reconfiguration::paxos;
 use peer_ring_core::view::View;
 use peer_ring_core::wiring::{Control, ControlIn, Shard, ShardIn};
 use peer_ring_storage::{DiskWriter, StorageError, StorageStatus, WriteQueue, WriterReport};
+use prometheus_client::metrics::counter::Counter;
 use rand::RngExt;
 use tokio::sync::watch;
 
@@ -23,6 +24,7 @@ use crate::data::{DataDirectory, DataError, Marker, OpenedDatabase, Persister, S
 use crate::flight::Flight;
 use crate::host::actor_host::{ActorHost, Inputs};
 use crate::host::control_port::{ControlHost, ControlPort, PublishedState};
+use crate::host::failed_ticks::FailedTicks;
 use crate::host::late::start_late;
 use crate::host::shard_port::{Home, ShardHost, ShardPort};
 use crate::host::shard_progress::ShardProgress;
@@ -143,6 +145,7 @@ pub(crate) struct NodeParts {
     pub flight: Option<Flight>,
     pub collector: Arc<Collector>,
     pub slow: Arc<SlowLog>,
+    pub failed_ticks: Counter,
     pub persister: Option<Persister>,
     /// The storage thread. `None` if records are only in memory.
     pub keeper: Option<DiskWriter>,
@@ -216,6 +219,8 @@ impl NodeParts {
         let slow = Arc::new(SlowLog::new(Arc::clone(&collector)));
         Arc::clone(&collector).serve(&links, shards.clone());
         let (traces, slow_log) = (Arc::clone(&collector), Arc::clone(&slow));
+        let failed = Arc::new(FailedTicks::default());
+        let failed_ticks = failed.count.clone();
         let begin = move |actors: Vec<Shard>, desk: Option<WriteQueue>| {
             let with = witnesses.into_iter().zip(places);
             for ((index, shard), (witness, place)) in (0..).zip(actors).zip(with) {
@@ -227,6 +232,7 @@ impl NodeParts {
                     listeners: Arc::clone(routes.listeners()),
                     tap: Tap::new(seat, Arc::clone(&traces), routes.cast_queues()),
                     slow: Arc::clone(&slow_log),
+                    failed_ticks: Arc::clone(&failed),
                 };
                 let port =
                     ShardPort::new(index, progress, control, desk.clone()).at(home).caching(cache);
@@ -279,6 +285,7 @@ impl NodeParts {
             flight,
             collector,
             slow,
+            failed_ticks,
             persister,
             records: match given_up {
                 Some(why) => Some(Arc::new(StorageStatus::given_up_at_once(why))),

@@ -12,6 +12,7 @@ use prometheus_client::collector::Collector;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::encoding::{DescriptorEncoder, NoLabelSet};
 use prometheus_client::metrics::MetricType;
+use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
@@ -46,7 +47,7 @@ const INCIDENTS: [(&str, &str); 5] = [
 struct LatestCounts(Arc<Mutex<NodeStats>>);
 
 impl NodeMetrics {
-    pub(crate) fn new() -> Self {
+    pub(crate) fn new(failed_ticks: Counter) -> Self {
         let latest = LatestCounts::default();
         let mut registry = Registry::with_prefix("peer_ring");
         registry.register_collector(Box::new(latest.clone()));
@@ -57,6 +58,7 @@ impl NodeMetrics {
         registry.register("partitions_suspect", help, suspect.clone());
         let (lapsed, help) = (Gauge::default(), "Members without which tombstones are collected");
         registry.register("members_lapsed", help, lapsed.clone());
+        registry.register("ticks_failed", "Ticks of apps that failed in a partition", failed_ticks);
         let incidents = INCIDENTS.map(|(name, help)| {
             let gauge = Gauge::default();
             registry.register(name, help, gauge.clone());
@@ -284,7 +286,7 @@ mod tests {
     fn what_has_not_happened_yet_is_shown_and_a_histogram_ends_with_infinity() {
         let missing = (NodeName::new("n2").unwrap(), Lane::Foreground);
         let stats = NodeStats { missing_links: vec![missing], ..NodeStats::default() };
-        let page = NodeMetrics::new().render(stats);
+        let page = NodeMetrics::new(Counter::default()).render(stats);
         for line in [
             r#"peer_ring_link_up{peer="n2",lane="foreground"} 0"#,
             r#"peer_ring_requests_failed_total{code="timed_out"} 0"#,
@@ -298,7 +300,7 @@ mod tests {
     fn the_time_that_requests_took_is_shown_in_seconds() {
         let mut stats = NodeStats::default();
         stats.shards.latency.add(std::time::Duration::from_millis(1_500));
-        let page = NodeMetrics::new().render(stats);
+        let page = NodeMetrics::new(Counter::default()).render(stats);
         assert!(page.lines().any(|it| it == "peer_ring_request_seconds_sum 1.5"), "{page}");
     }
 }

@@ -125,7 +125,7 @@ impl World {
                     self.enter(node, |start| NodeEvent::Report { start, index, report });
                 }
                 ShardOut::Lost(partition, Loss::Unchecked) => self.note_unchecked(partition),
-                ShardOut::Lost(..) => {}
+                ShardOut::Lost(..) | ShardOut::TickFailed { .. } => {}
                 ShardOut::RolledBack(_) if self.nodes[node.at()].is_rolled_back => {}
                 ShardOut::RolledBack(partition) => {
                     if !self.nodes[node.at()].missed_collections.remove(&partition) {

@@ -15,7 +15,7 @@ use crate::coordinator::proposers::{self, Needs, Waiting};
 use crate::coordinator::steady::Settled;
 use crate::coordinator::steady::briefs::Brief;
 use crate::coordinator::{Ask, Client, Coordinator, Direct, Out, finish};
-use crate::id::{CallerId, Epoch, RequestId, Seat};
+use crate::id::{Epoch, RequestId, Seat};
 use crate::peer::Request;
 use crate::record::Version;
 use crate::replica::{SoleChange, SoleDecision};
@@ -69,7 +69,7 @@ impl Coordinator {
             id,
             deadline: now.tick + ask.timeout,
             change: relayed.ticket.map(|ticket| (ticket, command)),
-            has_caller: client != Client::Caller(CallerId::NOBODY),
+            has_caller: !matches!(client, Client::Caller(it) if it.is_own()),
             needs: Needs::Reply { has_queries: self.has_queries(ask) },
         };
         let from_proposers = &mut self.from_proposers;

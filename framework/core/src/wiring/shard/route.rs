@@ -7,7 +7,7 @@ use crate::handoff::incoming;
 use crate::handoff::outgoing;
 use crate::handoff::poll;
 use crate::handoff::transfer::Kind;
-use crate::id::{CallerId, PartitionId, RequestId, Seat};
+use crate::id::{PartitionId, RequestId, Seat};
 use crate::peer::{Request, Response};
 use crate::rare::{Mark, reached};
 use crate::reconfiguration::node_status::Report;
@@ -199,7 +199,12 @@ impl Shard {
                     }));
                 }
                 coordinator::Out::Panicked(panic) => out.push(ShardOut::AppPanicked(panic)),
-                coordinator::Out::Reply { caller: CallerId::NOBODY, .. } => {}
+                coordinator::Out::Reply { caller, result, .. } if caller.is_own() => {
+                    let app = self.ticks.app_of(caller).and_then(|app| self.apps.get(app));
+                    if let (Some(app), Err(failure)) = (app, result) {
+                        out.push(ShardOut::TickFailed { app: app.name(), failure });
+                    }
+                }
                 coordinator::Out::Reply { caller, result, hints } => {
                     out.push(ShardOut::Reply { caller, result, hints });
                 }

@@ -9,7 +9,7 @@ use crate::change::{
     Ballot, Batch, ChangeRequest, Computed, Job, Previous, Query, QueryAnswer, Slot, Step,
 };
 use crate::coordinator::{self, Client, Coordinator, Direct, Urgency};
-use crate::id::{CallerId, Epoch, PartitionId, RequestId, Seat};
+use crate::id::{Epoch, PartitionId, RequestId, Seat};
 use crate::memory::Memory;
 use crate::peer::{Body, Message, Request, Response};
 use crate::persistence::Persistence;
@@ -230,7 +230,7 @@ impl Direct for Lent<'_> {
     #[inline]
     fn reply(&mut self, client: Client, reply: Bytes) {
         match client {
-            Client::Caller(CallerId::NOBODY) => {}
+            Client::Caller(caller) if caller.is_own() => {}
             Client::Caller(caller) => {
                 self.out.push(ShardOut::Reply { caller, result: Ok(reply), hints: 0 });
             }

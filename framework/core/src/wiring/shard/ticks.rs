@@ -1,16 +1,18 @@
 //! Ticks: periodic app commands in each partition, issued by the partition's primary.
 //!
 //! A node's partitions take turns, so a tick is many small commands spread over its interval
-//! instead of one burst. A new primary starts a new interval.
+//! instead of one burst. The wall clock says when a partition has its turn, so a new primary keeps the
+//! schedule of the last. The wait for a turn runs on the monotonic clock, so a jump of the wall clock
+//! moves only the turn after it: two ticks are due a half to one and a half intervals apart.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};
 use std::time::Duration;
 
-use crate::actor::{Instant, Now};
+use crate::actor::{Instant, Now, Wall};
 use crate::app::Tick;
 use crate::coordinator::Ask;
-use crate::id::{AppId, Epoch, PartitionId, Seat};
+use crate::id::{AppId, CallerId, Epoch, PartitionId, Seat};
 use crate::ring::Ring;
 
 /// The shortest interval: an app that asks for less gets this.
@@ -43,11 +45,10 @@ impl Ticks {
         if self.ticks.is_empty() {
             return;
         }
-        let count = ring.partitions().count();
         for partition in partitions {
             for at in 0..self.ticks.len() {
                 if self.is_primary(at, ring, partition) && self.planned.insert((at, partition)) {
-                    let wait = self.ticks[at].1.every / count * (u32::from(partition.0) + 1);
+                    let wait = until_turn(now.wall, self.ticks[at].1.every, ring, partition);
                     self.due.push(Reverse((now.tick + wait, at, partition)));
                 }
             }
@@ -71,8 +72,13 @@ impl Ticks {
         self.due.peek().map(|Reverse((at, ..))| *at)
     }
 
-    /// The command for a tick that is due under `ring`.
-    pub fn next(&mut self, now: Now, ring: &Ring) -> Option<Ask> {
+    /// The app whose tick `caller` stands for, unless the ticks are cancelled.
+    pub fn app_of(&self, caller: CallerId) -> Option<AppId> {
+        Some(self.ticks.get(caller.tick()?)?.0)
+    }
+
+    /// The caller and the command for a tick that is due under `ring`.
+    pub fn next(&mut self, now: Now, ring: &Ring) -> Option<(CallerId, Ask)> {
         while let Some(&Reverse((due, at, partition))) = self.due.peek() {
             if due > now.tick {
                 return None;
@@ -85,10 +91,10 @@ impl Ticks {
             let (app, tick) = &self.ticks[at];
             // Several overdue ticks, as after a pause, collapse into one. The next tick is back on
             // schedule.
-            let missed = now.tick.since(due).as_nanos() / tick.every.as_nanos();
-            let missed = u32::try_from(missed).unwrap_or(u32::MAX - 1);
-            self.due.push(Reverse((due + tick.every * (missed + 1), at, partition)));
-            return Some(Ask {
+            let rest = (tick.every / 2).saturating_sub(now.tick.since(due));
+            let wait = rest + until_turn(now.wall.after(rest), tick.every, ring, partition);
+            self.due.push(Reverse((now.tick + wait, at, partition)));
+            let ask = Ask {
                 app: *app,
                 key: ring.partitions().start(partition),
                 plan: tick.plan,
@@ -96,7 +102,8 @@ impl Ticks {
                 defined_at: Epoch::NONE,
                 command: tick.command.clone(),
                 timeout: tick.every,
-            });
+            };
+            return Some((CallerId::of_tick(at), ask));
         }
         None
     }
@@ -106,19 +113,26 @@ impl Ticks {
     }
 }
 
+/// The time from `wall` to the next turn of `partition`: more than zero, and at most `every`.
+fn until_turn(wall: Wall, every: Duration, ring: &Ring, partition: PartitionId) -> Duration {
+    let turn = every / ring.partitions().count() * (u32::from(partition.0) + 1);
+    let since_turn =
+        (Duration::from_millis(wall.0).as_nanos() + (every - turn).as_nanos()) % every.as_nanos();
+    every - Duration::from_nanos(u64::try_from(since_turn).unwrap_or(u64::MAX))
+}
+
 #[cfg(test)]
 mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::actor::Wall;
     use crate::app::Plan;
     use crate::sample;
 
     const SECOND: Duration = Duration::from_secs(1);
 
     fn now(millis: u64) -> Now {
-        Now { tick: Instant::default() + Duration::from_millis(millis), ..Now::default() }
+        Now { tick: Instant::default() + Duration::from_millis(millis), wall: Wall(millis) }
     }
 
     /// The ticks of a node with one app that ticks every second, and the partitions that it leads.
@@ -132,7 +146,7 @@ mod tests {
     }
 
     fn due(ticks: &mut Ticks, ring: &Ring, millis: u64) -> Vec<Ask> {
-        std::iter::from_fn(|| ticks.next(now(millis), ring)).collect()
+        std::iter::from_fn(|| ticks.next(now(millis), ring)).map(|it| it.1).collect()
     }
 
     #[test]
@@ -174,6 +188,37 @@ mod tests {
         let (mut ticks, _) = ticks(&ring, ring.members()[0].seat());
         assert_eq!(due(&mut ticks, &ring, 60_000).len(), 1);
         assert_eq!(ticks.deadline(), Some(now(61_000).tick));
+    }
+
+    #[test]
+    fn restarts_do_not_postpone_a_tick() {
+        let ring = sample::ring_with(16, 1, &["a"]);
+        let (mut ticks, _) = ticks(&ring, ring.members()[0].seat());
+        let mut ticked = 0;
+        for start in (0..3_000).step_by(100) {
+            ticks.regroup();
+            ticks.set_ring(now(start), &ring, [PartitionId(9)].into_iter());
+            ticked += due(&mut ticks, &ring, start + 100).len();
+        }
+        assert_eq!(ticked, 3);
+    }
+
+    #[test]
+    fn a_clock_that_jumps_causes_no_storm_and_no_long_wait() {
+        let ring = sample::ring_with(1, 1, &["a"]);
+        for jump in [-86_400_123, -999, -300, -1, 1, 300, 999, 86_400_123] {
+            let (mut ticks, _) = ticks(&ring, ring.members()[0].seat());
+            let wall =
+                |at: u64| (at + (1 << 40)).saturating_add_signed(jump * (at / 700).cast_signed());
+            let is_due =
+                |at: &u64| ticks.next(Now { wall: Wall(wall(*at)), ..now(*at) }, &ring).is_some();
+            let times: Vec<_> = (0..20_000).filter(is_due).collect();
+            assert!(times.len() >= 13, "{jump}: {times:?}");
+            assert!(
+                times.windows(2).all(|it| (500..=1_500).contains(&(it[1] - it[0]))),
+                "{jump}: {times:?}"
+            );
+        }
     }
 
     #[test]

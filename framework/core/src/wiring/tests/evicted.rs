@@ -139,6 +139,7 @@ impl World {
                 ShardOut::Send { .. }
                 | ShardOut::SendSoon { .. }
                 | ShardOut::AppPanicked(_)
+                | ShardOut::TickFailed { .. }
                 | ShardOut::RolledBack(_)
                 | ShardOut::Lost(..) => {
                     panic!("{order:?}")

@@ -111,6 +111,7 @@ impl<'a> Follow<'a> {
             ShardOut::Reply { caller, .. } => self.callers.contains(caller),
             ShardOut::Report(_)
             | ShardOut::AppPanicked(_)
+            | ShardOut::TickFailed { .. }
             | ShardOut::RolledBack(_)
             | ShardOut::Lost(..)
             | ShardOut::Persist(_)

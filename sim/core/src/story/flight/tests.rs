@@ -313,6 +313,7 @@ fn the_panic_of_an_app_is_one_of_the_replay_too_and_both_go_on() {
         | ShardOut::Persist(_)
         | ShardOut::Parcel { .. }
         | ShardOut::Announce { .. }
+        | ShardOut::TickFailed { .. }
         | ShardOut::RolledBack(_)
         | ShardOut::Lost(..)
         | ShardOut::Load(_) => None,

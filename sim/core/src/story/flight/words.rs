@@ -225,6 +225,9 @@ impl<'a> Words<'a> {
             ShardOut::AppPanicked(AppPanic { app, message, .. }) => {
                 format!("say that the app {app} panicked: {message}")
             }
+            ShardOut::TickFailed { app, failure } => {
+                format!("say that a tick of the app {app} failed: {failure}")
+            }
             ShardOut::Announce { records, .. } => format!("announce {} records", records.len()),
             ShardOut::Parcel { to, .. } => format!("give records to shard {to}"),
             ShardOut::Report(report) => format!("report {}", self.report(report)),
