@@ -6,6 +6,8 @@
 //! **quiet**: replicas that missed no write must be equal. Finally the subject's **last calls** are
 //! made, after which all replicas must be equal unconditionally. The journal of all client calls
 //! and replies then goes to the checkers.
+//!
+//! A subject whose [ticks go on](Subject::ticks_for) makes its last calls before the quiet instead.
 
 pub mod clients;
 pub mod determinism;
@@ -218,6 +220,7 @@ impl<'a, S: Subject> Runner<'a, S> {
         self.run_under_faults()?;
         self.recover()?;
         self.wind_down()?;
+        self.look_after_ticks()?;
         self.quiesce()?;
         self.look_at_all()?;
         self.world.rings().check()?;
@@ -316,7 +319,9 @@ impl<'a, S: Subject> Runner<'a, S> {
         if self.plan.faults.iter().any(|it| it.fault.kind() == Kind::Burst) {
             self.drive_for(self.plan.cluster.latency.longest() * 2)?;
         }
-        self.world.stop_ticks();
+        if self.ticks_for().is_none() {
+            self.world.stop_ticks();
+        }
         let before = self.so_far();
         self.clients.recover(&mut self.world);
         self.drive_until(RECOVERED_WITHIN, |run| run.clients.are_done())?;
@@ -330,6 +335,19 @@ impl<'a, S: Subject> Runner<'a, S> {
         {
             self.drive_for(span)?;
             step += 1;
+        }
+        Ok(())
+    }
+
+    fn ticks_for(&self) -> Option<Duration> {
+        self.subject.ticks_for(&self.plan.settings)
+    }
+
+    fn look_after_ticks(&mut self) -> Result<(), ViolationWithCause> {
+        if let Some(span) = self.ticks_for() {
+            self.drive_for(span)?;
+            self.make_last_calls()?;
+            self.world.stop_ticks();
         }
         Ok(())
     }
@@ -377,16 +395,21 @@ impl<'a, S: Subject> Runner<'a, S> {
         Ok(None)
     }
 
-    fn look_at_all(&mut self) -> Result<(), ViolationWithCause> {
+    /// Returns whether there were any.
+    fn make_last_calls(&mut self) -> Result<bool, ViolationWithCause> {
         let before = self.so_far();
         self.clients.audit(&mut self.world);
-        if self.so_far().calls > before.calls {
-            self.drive_for(TIMEOUT_AFTER_HEAL)?;
-            self.check_done(before)?;
-            // Calls that cannot succeed have repaired nothing.
-            if !self.world.is_stunted() {
-                convergence::check(&self.world)?;
-            }
+        if self.so_far().calls == before.calls {
+            return Ok(false);
+        }
+        self.drive_for(TIMEOUT_AFTER_HEAL)?;
+        self.check_done(before).map(|()| true)
+    }
+
+    fn look_at_all(&mut self) -> Result<(), ViolationWithCause> {
+        // Calls that cannot succeed have repaired nothing.
+        if self.ticks_for().is_none() && self.make_last_calls()? && !self.world.is_stunted() {
+            convergence::check(&self.world)?;
         }
         strays::check(&self.world)?;
         shape::check_positions(&self.world)?;

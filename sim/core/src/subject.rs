@@ -8,6 +8,7 @@ pub mod ask;
 pub mod dialogue;
 pub mod journal;
 pub(crate) mod plan;
+pub mod several;
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -235,6 +236,12 @@ pub trait Subject: Sync + Sized {
         Vec::new()
     }
 
+    /// How long ticks go on after the clients' last call on the healed cluster. The [last calls](Subject::last_calls) are
+    /// then made before the cluster is quiet, and need not make replicas converge. With `None`, ticks end once it is whole.
+    fn ticks_for(&self, _: &Self::Settings) -> Option<Duration> {
+        None
+    }
+
     /// Runs checks at the moment a call is answered.
     ///
     /// # Errors
@@ -306,6 +313,25 @@ pub type JournalOf<S> = Journal<<S as Subject>::Call, <S as Subject>::Reply>;
 
 /// One call to a subject and its outcome.
 pub type EntryOf<S> = Entry<<S as Subject>::Call, <S as Subject>::Reply>;
+
+/// Empty settings: only the events differ between runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Same;
+
+impl Same {
+    pub(crate) fn read(words: &str) -> Result<Self, String> {
+        match words {
+            "" => Ok(Self),
+            words => Err(format!("'{words}' is too much")),
+        }
+    }
+}
+
+impl fmt::Display for Same {
+    fn fmt(&self, _: &mut fmt::Formatter<'_>) -> fmt::Result {
+        Ok(())
+    }
+}
 
 /// The sizes of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,20 +4,24 @@ use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread::available_parallelism;
+use std::time::Duration;
 
 use peer_ring_core::app::App;
 use peer_ring_core::ring::Placement;
 use peer_ring_core::service::{Service, Start};
 
+use crate::callers::EXTRA_CALLS_MAX;
 use crate::plan::Swarm;
 use crate::run::swarm::{self, Report};
 use crate::run::{self, Outcomes};
 use crate::schedule::{self, Mistake};
 use crate::service::{AnyServices, SERVICES_MAX};
+use crate::simulation::found::SHRINKING_MAX;
 use crate::simulation::user_app::{AddService, Former};
 use crate::simulation::{Found, Seen, UserApp};
 use crate::subject::Subject;
 use crate::subject::plan::Plan;
+use crate::subject::several::{SeenOfAll, Several};
 use crate::world::random::Stream;
 
 /// The default number of seeds.
@@ -72,6 +76,7 @@ pub struct Campaign<S> {
     pub(super) options: swarm::Options,
     jobs: Option<NonZeroUsize>,
     directory: Option<PathBuf>,
+    shrinking_max: Duration,
 }
 
 impl<S> Campaign<S> {
@@ -82,7 +87,14 @@ impl<S> Campaign<S> {
             is_until_failure: true,
             ..swarm::Options::default()
         };
-        Self { subject, seed, options, jobs: None, directory: None }
+        Self { subject, seed, options, jobs: None, directory: None, shrinking_max: SHRINKING_MAX }
+    }
+
+    /// Sets the time limit for shrinking a failure; two minutes by default. The result is the smallest schedule so far.
+    #[must_use]
+    pub fn shrink_for(mut self, limit: Duration) -> Self {
+        self.shrinking_max = limit;
+        self
     }
 
     /// Sets the faults to draw from; all by default.
@@ -192,6 +204,82 @@ impl<A: App> Campaign<UserApp<A>> {
         self.subject.checks.push((name, Box::new(check)));
         self
     }
+
+    /// Adds a check of the final state. Ticks go on after healing, and `wait` after the clients' last call `commands`
+    /// are sent at once. `check` gets what the clients observed and the replies to `commands`, in their order.
+    ///
+    /// The check is skipped in a run whose cluster cannot serve the commands, as when too few nodes are left.
+    ///
+    /// # Panics
+    /// When the app has a final check already, or there are no commands or too many.
+    #[must_use]
+    pub fn finally<F>(
+        mut self,
+        wait: Duration,
+        commands: impl IntoIterator<Item = A::Command>,
+        check: F,
+    ) -> Self
+    where
+        F: Fn(&Seen<A>, &[&A::Reply]) -> Result<(), String> + Sync + 'static,
+    {
+        assert!(
+            self.subject.ticks_for.replace(wait).is_none(),
+            "{} has a final check already",
+            A::NAME
+        );
+        self.subject.last = commands.into_iter().map(Arc::new).collect();
+        let count = self.subject.last.len();
+        assert!(
+            (1..=EXTRA_CALLS_MAX as usize).contains(&count),
+            "{count} is not 1 to {EXTRA_CALLS_MAX} commands"
+        );
+        let check = move |seen: &Seen<A>| seen.last_replies().map_or(Ok(()), |it| check(seen, &it));
+        self.subject.checks.push((name_of(std::any::type_name::<F>()), Box::new(check)));
+        self
+    }
+}
+
+impl<A: App<Command: Send + Sync> + Sync> Campaign<UserApp<A>> {
+    /// Adds another app to the nodes. `set_up` gives it its workload, services and checks; its other settings are ignored.
+    ///
+    /// # Panics
+    /// When the apps have one name.
+    #[must_use]
+    pub fn and<B: App<Command: Send + Sync> + Sync>(
+        self,
+        app: B,
+        set_up: impl FnOnce(Campaign<UserApp<B>>) -> Campaign<UserApp<B>>,
+    ) -> Campaign<Several> {
+        let Self { subject, seed, options, jobs, directory, shrinking_max } = self;
+        let subject = Several::new(subject.sizes(), subject.placement.clone(), subject);
+        Campaign { subject, seed, options, jobs, directory, shrinking_max }.and(app, set_up)
+    }
+}
+
+impl Campaign<Several> {
+    /// Adds a further app, like the second.
+    ///
+    /// # Panics
+    /// When there is an app of that name already.
+    #[must_use]
+    pub fn and<B: App<Command: Send + Sync> + Sync>(
+        mut self,
+        app: B,
+        set_up: impl FnOnce(Campaign<UserApp<B>>) -> Campaign<UserApp<B>>,
+    ) -> Self {
+        self.subject.add(set_up(Campaign::new(self.seed, UserApp::new(app, 0, 0, 0))).subject);
+        self
+    }
+
+    /// Adds a check across the apps. The check is named after the function.
+    #[must_use]
+    pub fn check<F>(mut self, check: F) -> Self
+    where
+        F: Fn(&SeenOfAll) -> Result<(), String> + Sync + 'static,
+    {
+        self.subject.checks.push((name_of(std::any::type_name::<F>()), Box::new(check)));
+        self
+    }
 }
 
 impl<S: Subject> Campaign<S> {
@@ -203,7 +291,7 @@ impl<S: Subject> Campaign<S> {
     pub fn run(&self) -> Report {
         let report = self.swarm();
         if let Some(finding) = report.failures.first() {
-            let found = Found::new(&self.subject, &self.options.faults, finding.seed);
+            let found = self.shrink(finding.seed);
             let somewhere = || std::env::temp_dir().join("peer-ring-simulations");
             let files = found.save(self.directory.clone().unwrap_or_else(somewhere));
             panic!("{found}\n{}", files.map_or_else(|e| e.to_string(), |files| files.to_string()));
@@ -222,7 +310,11 @@ impl<S: Subject> Campaign<S> {
     pub fn find(&self) -> Option<Found> {
         let report = self.swarm();
         let finding = report.failures.first()?;
-        Some(Found::new(&self.subject, &self.options.faults, finding.seed))
+        Some(self.shrink(finding.seed))
+    }
+
+    fn shrink(&self, seed: u64) -> Found {
+        Found::within(&self.subject, &self.options.faults, seed, self.shrinking_max)
     }
 
     /// Replays a saved schedule.

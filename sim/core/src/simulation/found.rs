@@ -1,8 +1,9 @@
 //! A failure with its schedule, its shrunk schedule and a diagram.
 
 use std::fmt;
-use std::io;
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use crate::check::Violation;
 use crate::plan::Swarm;
@@ -15,6 +16,10 @@ use crate::subject::plan::Plan;
 
 /// The maximum number of plans to try while shrinking.
 const TRIES_MAX: u64 = 5_000;
+/// The default time limit of shrinking.
+pub(super) const SHRINKING_MAX: Duration = Duration::from_secs(120);
+/// The time between two lines of progress.
+const PROGRESS_EVERY: Duration = Duration::from_secs(3);
 
 /// A run that violated a guarantee.
 #[derive(Clone, Debug)]
@@ -51,14 +56,36 @@ pub struct Files {
 }
 
 impl Found {
-    /// Shrinks the plan of a failing seed.
+    /// Shrinks the plan of a failing seed for at most two minutes, and prints the progress.
     ///
     /// # Panics
     /// If the plan does not fail.
     #[must_use]
     pub fn new<S: Subject>(subject: &S, faults: &Swarm, seed: u64) -> Self {
+        Self::within(subject, faults, seed, SHRINKING_MAX)
+    }
+
+    #[expect(
+        clippy::disallowed_types,
+        clippy::disallowed_methods,
+        reason = "no run sees this clock"
+    )]
+    pub(super) fn within<S: Subject>(
+        subject: &S,
+        faults: &Swarm,
+        seed: u64,
+        limit: Duration,
+    ) -> Self {
         let plan = Plan::draw(subject, seed, faults);
-        let shrunk = shrink::shrink(subject, &plan, |tried| tried < TRIES_MAX);
+        let (started, mut progress) = (std::time::Instant::now(), Progress::new(limit));
+        let shrunk = shrink::shrink(subject, &plan, |tried| {
+            let elapsed = started.elapsed();
+            if let Some(line) = progress.line(tried, elapsed) {
+                // Unlike `eprintln!`, this is not captured by `cargo test`.
+                let _ = writeln!(io::stderr(), "{}, seed {seed} fails; {line}", subject.name());
+            }
+            tried < TRIES_MAX && elapsed < limit
+        });
         Self::of(subject, plan, shrunk.expect("a run that failed fails again"))
     }
 
@@ -114,5 +141,50 @@ impl fmt::Display for Files {
         writeln!(f, "schedule: {}", schedule.display())?;
         writeln!(f, "shrunk:   {}", shrunk.display())?;
         write!(f, "diagram:  {}", diagram.display())
+    }
+}
+
+/// Says how far shrinking is, every few seconds and at its time limit.
+struct Progress {
+    limit: Duration,
+    next: Duration,
+}
+
+impl Progress {
+    fn new(limit: Duration) -> Self {
+        Self { limit, next: PROGRESS_EVERY.min(limit) }
+    }
+
+    fn line(&mut self, tried: u64, elapsed: Duration) -> Option<String> {
+        if elapsed < self.next {
+            return None;
+        }
+        self.next = (elapsed + PROGRESS_EVERY).min(self.limit);
+        let (seconds, limit) = (elapsed.as_secs(), self.limit);
+        Some(match elapsed < limit {
+            true => format!("shrinking: {tried} runs in {seconds}s, for at most {limit:?}"),
+            false => format!(
+                "shrinking stops after {tried} runs; `shrink_for` gives it more than {limit:?}"
+            ),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn progress_is_told_every_few_seconds_and_at_the_limit() {
+        let mut progress = Progress::new(Duration::from_secs(7));
+        let lines = (0..=7).filter_map(|at| progress.line(at * 10, Duration::from_secs(at)));
+        assert_eq!(
+            Vec::from_iter(lines),
+            [
+                "shrinking: 30 runs in 3s, for at most 7s",
+                "shrinking: 60 runs in 6s, for at most 7s",
+                "shrinking stops after 70 runs; `shrink_for` gives it more than 7s",
+            ]
+        );
     }
 }

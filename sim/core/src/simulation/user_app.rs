@@ -1,7 +1,10 @@
 //! An author's app as a subject: one workload, and the author's own checks.
 
+mod part;
+#[cfg(test)]
+mod tests;
+
 use std::collections::BTreeSet;
-use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,7 +18,7 @@ use crate::service::AnyServices;
 use crate::story::{AppWords, Words};
 use crate::subject::journal::Journal;
 use crate::subject::plan::Planned;
-use crate::subject::{Asking, Caller, EntryOf, JournalOf, Sizes, Subject, ask};
+use crate::subject::{Asking, Caller, EntryOf, JournalOf, Same, Sizes, Subject, ask};
 use crate::world::random::Stream;
 
 /// The commands that clients sent to an app, and their outcomes.
@@ -30,6 +33,8 @@ pub struct UserApp<A: App> {
     pub(super) placement: Option<Placement>,
     pub(super) workload: Option<Workload<A>>,
     pub(super) first: Vec<Arc<A::Command>>,
+    pub(super) last: Vec<Arc<A::Command>>,
+    pub(super) ticks_for: Option<Duration>,
     pub(super) reaction: Option<Reaction<A>>,
     pub(super) former: Option<Former<A>>,
     pub(super) checks: Vec<(&'static str, Check<A>)>,
@@ -51,7 +56,7 @@ type AskFormer<A> = Box<dyn Fn(&<A as App>::Command, Duration) -> Ask + Sync>;
 
 /// The previous version of an app.
 pub(super) struct Former<A: App> {
-    apps: Box<dyn Fn() -> Apps + Sync>,
+    add: Box<dyn Fn(&mut Apps) + Sync>,
     ask: AskFormer<A>,
 }
 
@@ -67,11 +72,18 @@ impl<A: App> UserApp<A> {
             placement,
             workload,
             first,
+            last: Vec::new(),
+            ticks_for: None,
             reaction,
             former,
             checks,
             services,
         }
+    }
+
+    pub(super) fn sizes(&self) -> Sizes {
+        let (founders, replicas) = (self.nodes, self.replicas);
+        Sizes { nodes: founders + self.spares, founders, replicas, shards: 1 }
     }
 
     /// The services of one run.
@@ -91,9 +103,10 @@ impl<A: App> Former<A> {
         command: impl Fn(&A::Command) -> B::Command + Sync + 'static,
     ) -> Self {
         let other = app.clone();
-        let apps = move || apps_of(&other);
+        let add =
+            move |apps: &mut Apps| apps.add(other.clone()).expect("each app has its own name");
         let ask = move |asked: &A::Command, timeout| ask::of(&app, &command(asked), timeout);
-        Self { apps: Box::new(apps), ask: Box::new(ask) }
+        Self { add: Box::new(add), ask: Box::new(ask) }
     }
 }
 
@@ -101,16 +114,6 @@ pub(super) fn apps_of(app: &impl App) -> Apps {
     let mut apps = Apps::new();
     apps.add(app.clone()).expect("there is no other app");
     apps
-}
-
-/// Empty settings: only the events differ between runs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Same;
-
-impl fmt::Display for Same {
-    fn fmt(&self, _: &mut fmt::Formatter<'_>) -> fmt::Result {
-        Ok(())
-    }
 }
 
 impl<A> Subject for UserApp<A>
@@ -128,8 +131,7 @@ where
     }
 
     fn draw(&self, _: &mut Stream) -> (Sizes, Same) {
-        let (founders, replicas) = (self.nodes, self.replicas);
-        (Sizes { nodes: founders + self.spares, founders, replicas, shards: 1 }, Same)
+        (self.sizes(), Same)
     }
 
     fn placement(&self) -> Option<Placement> {
@@ -157,7 +159,9 @@ where
     }
 
     fn former_apps(&self, _: &Same) -> Option<Apps> {
-        self.former.as_ref().map(|former| (former.apps)())
+        let (former, mut apps) = (self.former.as_ref()?, Apps::new());
+        (former.add)(&mut apps);
+        Some(apps)
     }
 
     fn services(&self, _: &Same) -> AnyServices {
@@ -173,6 +177,14 @@ where
 
     fn first_calls(&self, _: &Same) -> Vec<Arc<A::Command>> {
         self.first.clone()
+    }
+
+    fn last_calls(&self, _: &Same, _: &[Planned<Arc<A::Command>>]) -> Vec<Arc<A::Command>> {
+        self.last.clone()
+    }
+
+    fn ticks_for(&self, _: &Same) -> Option<Duration> {
+        self.ticks_for
     }
 
     fn choose(
@@ -217,10 +229,7 @@ where
     }
 
     fn read_settings(&self, words: &str) -> Result<Same, String> {
-        match words {
-            "" => Ok(Same),
-            words => Err(format!("'{words}' is too much")),
-        }
+        Same::read(words)
     }
 
     fn write_reply(&self, reply: &A::Reply) -> String {

@@ -7,6 +7,7 @@
 use peer_ring_core::actor::Wall;
 use peer_ring_core::failure::Failure;
 
+use crate::callers::AUDITOR;
 use crate::topology::NodeIndex;
 use crate::world::losses::Renewal;
 use crate::world::time::Moment;
@@ -121,6 +122,13 @@ impl<C, R> Journal<C, R> {
     /// The successful calls with their replies.
     pub fn done(&self) -> impl Iterator<Item = (&Entry<C, R>, &R)> {
         self.entries.iter().filter_map(|entry| Some((entry, entry.reply()?)))
+    }
+
+    /// The replies to the last calls, in their order. `None` if there are none, or the cluster could not serve them all.
+    #[must_use]
+    pub fn last_replies(&self) -> Option<Vec<&R>> {
+        let last = self.entries.iter().filter(|entry| entry.client == AUDITOR);
+        last.map(Entry::reply).collect::<Option<Vec<_>>>().filter(|all| !all.is_empty())
     }
 }
 
