@@ -241,7 +241,7 @@ mod tests {
         assert_eq!(KvWords.reply(kv, &encode(&Reply::Value(None))), "found nothing");
         assert_eq!(KvWords.key(kv, b"\0key-1"), "key-1");
         assert_eq!(KvWords.key(kv, b"\x02nskey-1"), "ns/key-1");
-        assert_eq!(KvWords.value(kv, b"\0\0\0\0\0\0\0\x07.."), "7");
+        assert_eq!(KvWords.value(kv, b"00000007.."), "7");
     }
 
     #[test]
