@@ -1,38 +1,42 @@
-//! `peer-ring backup`: copies the keys of a running cluster into a file.
+//! `peer-ring backup`: copies the data of a running cluster into a file.
 
+mod attempt;
 mod draft;
+pub mod output;
 pub mod progress;
 pub mod remote;
+mod snapshot;
 
-use std::cell::Cell;
-use std::collections::BTreeMap;
-use std::io::{BufWriter, Write};
 use std::path::PathBuf;
-use std::time::{Instant, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
-use anyhow::{Context, anyhow};
+use anyhow::anyhow;
 use bytesize::ByteSize;
 use clap::Args;
-use futures::stream::{self, TryStreamExt};
-use peer_ring::admin::api::RingReport;
-use peer_ring_kv::backup::file::{BackupBlock, BackupHeader, BackupWriter};
-use peer_ring_kv::backup::{Entry, Page};
-use peer_ring_kv::namespace::configured_name;
-use tokio::sync::mpsc;
+use peer_ring_kv::namespace::{NamespaceReport, configured_name};
 
 use crate::exit::{CommandFailure, Exit, OrExit, complain, say};
 use crate::signals::Signals;
 use crate::whom::runtime;
+use attempt::{Attempt, Written, apps_of};
 use draft::DraftFile;
-use progress::{BackupProgress, key_in, keys};
-use remote::{REQUESTS_MAX, RemoteNode};
+use progress::{keys, records};
+use remote::{BEGIN_AGAIN, RemoteNode, code_of};
 
-/// Copies the keys of a running cluster into a file.
+/// For how long the first attempt may hold writes back. A held write looks again after 155 ms, and next after 255 ms.
+const FIRST_HOLD_MS: u32 = 150;
+/// How often a backup may begin.
+const ATTEMPTS_MAX: u32 = 8;
+/// The pause before the second attempt. The others wait for a multiple of it.
+const PAUSE: Duration = Duration::from_millis(250);
+
+/// Copies the data of a running cluster into a file.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-The backup holds every write and delete that was acknowledged before it began, in all namespaces.
-It is not a snapshot: later writes may or may not be included. FILE appears only when it is complete.
-It holds only the key-value store: no records of other apps, no rate limits, no namespace settings.
+The backup is a snapshot: it has the agreed namespaces and the changes of every other app as they
+were at one moment. Writes are held back for that moment. Other namespaces have every write and
+delete that was acknowledged before the backup began, and maybe later ones. The file also has the
+namespaces' settings, and is compressed. FILE appears only when it is complete.
 
 A damaged collection or queue shard is named and left out, and the exit code is then 1. The file has
 all other keys, and can be restored. If FILE exists, it stays, and the new one is FILE.incomplete.
@@ -57,15 +61,19 @@ pub struct BackupArgs {
     /// Leave out this namespace, such as a cache or one that the user may not read. May be repeated.
     #[arg(long, value_name = "NAME")]
     skip_namespace: Vec<String>,
+    /// Leave out this app, such as `limiter`. May be repeated.
+    #[arg(long, value_name = "NAME")]
+    skip_app: Vec<String>,
+    /// Read the keys one by one, and hold no write back. The file has only the store's keys, maybe
+    /// with a transaction in part, and earlier releases can restore it.
+    #[arg(long)]
+    no_snapshot: bool,
     /// Replace FILE if it exists, once the new backup is complete.
     #[arg(long)]
     overwrite: bool,
     #[command(flatten)]
     remote: RemoteNode,
 }
-
-/// The number of keys in each namespace.
-type KeysByNamespace = BTreeMap<String, u64>;
 
 /// Whether `names` has this namespace, or the one that it is a database of.
 pub fn is_among(namespace: &str, names: &[String]) -> bool {
@@ -88,61 +96,53 @@ pub fn backup(options: &BackupArgs) -> Result<Exit, CommandFailure> {
     })
 }
 
-async fn run(
-    BackupArgs { file, node, skip_namespace, overwrite, remote }: &BackupArgs,
-) -> Result<Exit, CommandFailure> {
+async fn run(options: &BackupArgs) -> Result<Exit, CommandFailure> {
+    let BackupArgs { file, skip_namespace, overwrite, remote, .. } = options;
     let began = Instant::now();
-    let began_at_ms = u64::try_from(UNIX_EPOCH.elapsed()?.as_millis())?;
     let draft = DraftFile::new(file, *overwrite)?;
-    let settings = remote.settings().await?;
-    let ring = remote.ring().await?;
-    let partitions = partitions(&ring, node.as_deref())?;
-    let namespaces = remote.definitions().await?;
-    // Only a member that is no owner takes hints.
-    let hinted = namespaces.iter().find(|it| {
-        it.sloppy && ring.members.len() > it.n.into() && !is_among(&it.name, skip_namespace)
-    });
-    let doubt = match hinted {
-        Some(it) => remote.until_replicated().await.err().map(|why| (&it.name, why)),
+    let settings = remote.settings_if_any().await?;
+    let apps = choose_apps(options, settings.is_some()).await?;
+    let namespaces = match &settings {
+        // The list also has the namespaces that stand for other apps.
+        Some(store) => {
+            let all = remote.definitions().await?.into_iter();
+            Some(Vec::from_iter(all.filter(|it| store.namespaces.contains(&it.name))))
+        }
         None => None,
     };
-    let header = BackupHeader { cluster: ring.cluster, node: node.clone(), began_at_ms };
-
-    let (sender, blocks) = mpsc::channel(1);
-    let writing = async {
-        let written = write(draft.file(), &header, blocks).await;
-        written.with_context(|| format!("cannot write {}", file.display())).or_exit(Exit::System)
-    };
-    let (damaged, counts) =
-        futures::try_join!(read(remote, &partitions, skip_namespace, sender), writing)?;
-    let after = remote.ring().await?;
-    if after.generation != ring.generation {
-        let cause =
-            anyhow!("the number of partitions has changed meanwhile; no backup was written");
-        return Err(cause.into());
-    }
-    if after.cluster_id != ring.cluster_id {
-        return Err(
-            anyhow!("the node now belongs to another cluster; no backup was written").into()
-        );
-    }
+    let doubt =
+        await_hints(remote, namespaces.as_deref().unwrap_or_default(), skip_namespace).await?;
+    let (namespaces, hold_ms) = (namespaces.as_deref(), FIRST_HOLD_MS);
+    let attempt =
+        Attempt { options, draft: &draft, namespaces, apps, hold_ms, is_refreshed: false };
+    let Written { counts, partitions } = insist(attempt).await?;
     // The earlier backup may have the only whole copy of a damaged key.
     let mut beside = file.clone();
     beside.as_mut_os_string().push(".incomplete");
-    let draft = if damaged > 0 { draft.sparing(&beside) } else { draft };
+    let draft = if counts.damaged > 0 { draft.sparing(&beside) } else { draft };
     let file = draft.path();
     let size = ByteSize(draft.publish()?);
 
-    let (total, time) = (keys(counts.values().sum()), began.elapsed());
-    let part = format!("{} of {} partitions", partitions.len(), ring.partitions);
+    let total = match settings {
+        Some(_) => keys(counts.keys.values().sum()),
+        None => records(counts.apps.records.values().sum()),
+    };
+    let (part, time) =
+        (format!("{} of {} partitions", partitions.0, partitions.1), began.elapsed());
     say(format_args!("backed up {total} from {part} to {} ({size}) in {time:.1?}", file.display()));
-    for (name, count) in counts {
+    for (name, count) in counts.keys {
         say(format_args!("  {name}: {}", keys(count)));
-        if !is_among(&name, &settings.namespaces) {
+        if settings.as_ref().is_some_and(|it| !is_among(&name, &it.namespaces)) {
             complain(format_args!(
                 "namespace {name} is not configured, so it was read with the n and w of default"
             ));
         }
+    }
+    for (name, count) in counts.apps.records {
+        say(format_args!("  app {name}: {}", records(count)));
+    }
+    for name in counts.apps.with_siblings {
+        complain(format_args!("app {name} has siblings, and so cannot be restored"));
     }
     if let Some((name, why)) = &doubt {
         complain(format_args!(
@@ -151,78 +151,87 @@ async fn run(
             why.cause
         ));
     }
-    if damaged > 0 {
-        let (file, damaged) = (file.display(), keys(damaged));
+    if counts.damaged > 0 {
+        let (file, damaged) = (file.display(), keys(counts.damaged));
         return Err(anyhow!("{damaged} damaged, and not in {file}; see `peer-ring check`").into());
     }
     Ok(if doubt.is_some() { Exit::Failed } else { Exit::Ok })
 }
 
-/// The partitions that `node` owns, or all partitions.
-fn partitions(ring: &RingReport, node: Option<&str>) -> anyhow::Result<Vec<usize>> {
-    let all = 0..ring.owners.len();
-    let Some(node) = node else {
-        return Ok(all.collect());
-    };
-    let names: Vec<_> = ring.members.iter().map(|member| member.name.as_str()).collect();
-    let unknown = || format!("{node} is not a member; the members are {}", names.join(", "));
-    let member = names.iter().position(|name| *name == node).with_context(unknown)?;
-    Ok(all.filter(|partition| ring.owners[*partition].contains(&member)).collect())
-}
-
-/// Reads the partitions, several at a time. Returns the number of damaged keys, which it names.
-async fn read(
-    remote: &RemoteNode,
-    partitions: &[usize],
-    skipped: &[String],
-    to: mpsc::Sender<BackupBlock>,
-) -> Result<u64, CommandFailure> {
-    let damaged = Cell::new(0);
-    let progress = BackupProgress::new(partitions.len() as u64, "partitions");
-    let each = async |partition: &usize| {
-        for namespace in remote.namespaces(*partition).await? {
-            let mut from = (!is_among(&namespace, skipped)).then_some(0);
-            while let Some(slot) = from {
-                let Page { mut entries, next } = remote.page(*partition, &namespace, slot).await?;
-                if entries.iter().any(Entry::is_bare_head) {
-                    let cause = anyhow!(
-                        "namespace {namespace} has collections, which this node's release cannot read; \
-                         no backup was written: use an upgraded node"
-                    );
-                    return Err(cause.into());
-                }
-                entries.retain(|entry| {
-                    let Some(reason) = entry.damage() else { return true };
-                    let key = key_in(&namespace, &entry.key);
-                    progress.say(format_args!("damaged, and left out: {key}: {reason}"));
-                    damaged.update(|count| count + 1);
-                    false
-                });
-                if !entries.is_empty() {
-                    to.send(BackupBlock { namespace: namespace.clone(), entries }).await?;
-                }
-                from = next;
-            }
+/// The apps to copy besides the store; `None` if there is to be no snapshot.
+async fn choose_apps(
+    options: &BackupArgs,
+    has_store: bool,
+) -> Result<Option<Vec<String>>, CommandFailure> {
+    let BackupArgs { no_snapshot, skip_app, remote, .. } = options;
+    let contents = if *no_snapshot { None } else { remote.contents_if_any().await? };
+    let Some(contents) = contents else {
+        if !has_store {
+            return Err(remote.without_backups());
         }
-        progress.advance(1);
-        Ok::<_, CommandFailure>(())
+        if !no_snapshot {
+            announce_fallback();
+        }
+        return Ok(None);
     };
-    stream::iter(partitions.iter().map(Ok)).try_for_each_concurrent(REQUESTS_MAX, each).await?;
-    Ok(damaged.get())
+    let (apps, forbidden) = apps_of(contents, has_store, skip_app).or_exit(Exit::Usage)?;
+    for name in forbidden {
+        let why = format!("this user lacks the right read:{name}");
+        // A user who may read only the store can still back that up.
+        if !has_store {
+            return Err(anyhow!("app {name}: {why}; --skip-app {name} leaves it out").into());
+        }
+        complain(format_args!("leaving out app {name}: {why}"));
+    }
+    Ok(Some(apps))
 }
 
-async fn write(
-    file: impl Write,
-    header: &BackupHeader,
-    mut blocks: mpsc::Receiver<BackupBlock>,
-) -> std::io::Result<KeysByNamespace> {
-    let mut writer = BackupWriter::new(BufWriter::new(file), header)?;
-    let mut counts = KeysByNamespace::new();
-    while let Some(block) = blocks.recv().await {
-        writer.block(&block)?;
-        *counts.entry(block.namespace).or_default() +=
-            block.entries.iter().filter(|it| it.is_counted()).count() as u64;
+/// Waits until no sloppy namespace has hints. If that takes too long, it returns one, and the cause.
+async fn await_hints(
+    remote: &RemoteNode,
+    namespaces: &[NamespaceReport],
+    skipped: &[String],
+) -> Result<Option<(String, CommandFailure)>, CommandFailure> {
+    let members = remote.ring().await?.members.len();
+    // Only a member that is no owner takes hints.
+    let is_hinted =
+        |it: &&NamespaceReport| it.sloppy && members > it.n.into() && !is_among(&it.name, skipped);
+    Ok(match namespaces.iter().find(is_hinted) {
+        Some(it) => remote.until_replicated().await.err().map(|why| (it.name.clone(), why)),
+        None => None,
+    })
+}
+
+/// Makes attempts until one keeps its snapshot to the end.
+async fn insist(mut attempt: Attempt<'_>) -> Result<Written, CommandFailure> {
+    let mut count = 0;
+    loop {
+        let failure = match attempt.run().await {
+            Ok(written) => return Ok(written),
+            Err(failure) => failure,
+        };
+        match code_of(&failure) {
+            Some("older_node") if attempt.namespaces.is_some() => {
+                announce_fallback();
+                attempt.apps = None;
+                continue;
+            }
+            Some("snapshot_late") => attempt.hold_ms *= 2,
+            Some(BEGIN_AGAIN) => {}
+            Some(_) | None => return Err(failure),
+        }
+        count += 1;
+        if count == ATTEMPTS_MAX {
+            let context = format!("no backup was written in {count} attempts; see --no-snapshot");
+            return Err(failure.context(context));
+        }
+        complain(format_args!("beginning again: {:#}", failure.cause));
+        tokio::time::sleep(PAUSE * count).await;
     }
-    writer.finish()?;
-    Ok(counts)
+}
+
+fn announce_fallback() {
+    complain(
+        "a node runs a release without snapshots, so this backup is none, and has only the store's keys",
+    );
 }

@@ -4,21 +4,25 @@
 //! to a [file](mod@file). `peer-ring restore` sends the entries back in [`batches`]. The node keeps
 //! no state between requests, so every request can be retried.
 //!
-//! On the node, `export` reads a page and `import` writes a batch. Both use the store's ordinary
-//! commands, with the read quorum that `latest` chooses.
+//! On the node, `snapshot` reads a page of the agreed namespaces. `export` reads one of any other, with the store's
+//! ordinary commands and the read quorum that `latest` chooses. `import` writes a batch, its strings in `bulk` if it can.
 
+mod bulk;
 mod entry;
 mod error;
 pub(crate) mod export;
 pub mod file;
 pub(crate) mod import;
 mod latest;
+pub(crate) mod snapshot;
 
 use serde::{Deserialize, Serialize};
 
 pub(crate) use entry::{BATCH_BYTES_MAX, decode};
 pub use entry::{Entry, Page, batches};
 pub(crate) use error::BackupError;
+#[doc(hidden)]
+pub use snapshot::{SnapshotPage, SnapshotQuery};
 
 /// The settings of a node that matter to a backup or a restore.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

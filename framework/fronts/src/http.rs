@@ -7,6 +7,7 @@
 //! is neither for the app nor for a module, so the node still responds to probes and operators.
 
 mod app;
+mod backup;
 mod error;
 mod grpc;
 mod guard;
@@ -99,7 +100,8 @@ impl HttpFront {
         operate_at: Option<SocketAddr>,
         modules: &[Module],
     ) -> Self {
-        let routes = modules.iter().fold(shared.app.routes.clone(), |all, it| {
+        let backups = backup::router(shared.node.backups(), &shared.options.settings);
+        let routes = modules.iter().fold(shared.app.routes.clone().merge(backups), |all, it| {
             all.merge(it.http.clone()).merge(it.admin.clone())
         });
         let modules = modules.iter().map(|it| (format!("/v1/{}/", it.name), it.name)).collect();

@@ -5,6 +5,7 @@ use axum::extract::Request;
 use axum::middleware::Next;
 use axum::response::Response;
 use futures::future::{BoxFuture, LocalBoxFuture};
+use peer_ring::backup::Backups;
 use peer_ring::trace::{Parent, Trace};
 use peer_ring::{App, Handle, NodeId, NodeOverview, admin};
 use prometheus_client::collector::Collector;
@@ -18,6 +19,8 @@ pub(crate) trait Node: Send + Sync {
 
     /// The probes, the metrics, the dashboard and the admin routes.
     fn admin_routes(&self) -> Router;
+
+    fn backups(&self) -> Backups;
 
     fn spawn(&self, make: MakeTask);
 
@@ -41,6 +44,10 @@ impl<A: App + Sync> Node for Handle<A> {
 
     fn admin_routes(&self) -> Router {
         admin::dashboard(self.clone()).merge(admin::router(self.clone()))
+    }
+
+    fn backups(&self) -> Backups {
+        Backups::new(self)
     }
 
     fn spawn(&self, make: MakeTask) {

@@ -35,7 +35,7 @@ use crate::defined::Defined;
 use crate::host::actor_host::{Calls, Inspect};
 use crate::host::app_panics::AppPanics;
 use crate::host::control_port::ControlHost;
-use crate::host::shard_port::{CallerCommand, ReplyTo, ShardCall, ShardHost};
+use crate::host::shard_port::{CallerCommand, CommandResult, ReplyTo, ShardCall, ShardHost};
 use crate::host::shard_progress::ShardProgress;
 use crate::links::Links;
 use crate::lock::lock;
@@ -189,6 +189,16 @@ impl<A: App> Handle<A> {
 
     /// Runs a command at its shard, and waits for its reply and its number of hints.
     async fn run_at(&self, shard: usize, ask: Ask) -> Result<(A::Reply, u8), Failure> {
+        let (answer, hints) = self.run_encoded(shard, ask).await?;
+        Ok((decode_reply::<A>(answer)?, hints))
+    }
+
+    /// The same, with the reply still in its encoding.
+    pub(crate) async fn run_encoded(
+        &self,
+        shard: usize,
+        ask: Ask,
+    ) -> Result<(CommandResult, u8), Failure> {
         let may_have_happened = ask.plan.writes();
         let (sender, receiver) = oneshot::channel();
         let caller = self.shared.next_caller();
@@ -201,8 +211,7 @@ impl<A: App> Handle<A> {
         let mut waiting = CancelGuard { shard, caller, is_over: false };
         let answer = receiver.await;
         waiting.is_over = true;
-        let (answer, hints) = answer.map_err(|_| Failure::Stopping { may_have_happened })?;
-        Ok((decode_reply::<A>(answer)?, hints))
+        answer.map_err(|_| Failure::Stopping { may_have_happened })
     }
 
     /// Creates a client for one connection. A client can have many commands in flight.

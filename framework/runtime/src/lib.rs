@@ -50,6 +50,8 @@
 
 #![deny(missing_docs)]
 
+#[doc(hidden)]
+pub mod backup;
 mod casts;
 mod client;
 mod clock;

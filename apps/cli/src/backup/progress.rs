@@ -51,6 +51,11 @@ pub fn keys(count: u64) -> String {
     format!("{} {}", thousands(count), if count == 1 { "key" } else { "keys" })
 }
 
+/// A number of an app's records in words.
+pub fn records(count: u64) -> String {
+    format!("{} {}", thousands(count), if count == 1 { "record" } else { "records" })
+}
+
 /// A key in words, escaped as `redis-cli` reads it: `"users" in default`. A very long one is cut.
 pub fn key_in(namespace: &str, key: &[u8]) -> String {
     let shown = &key[..key.len().min(SHOWN_KEY_BYTES_MAX)];

@@ -6,14 +6,15 @@ use anyhow::anyhow;
 use bytes::Bytes;
 use clap::Args;
 use peer_ring::admin::api::{ErrorBody, RingReport, SuspectList};
+use peer_ring::backup::Contents;
 use peer_ring_kv::backup::{Page, Restored, StoreSettings};
 use peer_ring_kv::check::{CheckedPage, KeyRequest, KeyStatus};
-use peer_ring_kv::namespace::{NamespaceList, NamespaceReport};
+use peer_ring_kv::namespace::{NamespaceList, NamespaceReport, Patch};
 use serde::de::DeserializeOwned;
 
 use super::progress::key_in;
 use crate::exit::CommandFailure;
-use crate::http::{AskError, NodeAnswer, segment};
+use crate::http::{AskError, NodeAnswer, NodeClient, segment};
 use crate::whom::{NodeAddressArgs, read};
 
 /// The maximum number of requests in flight.
@@ -30,6 +31,17 @@ const TRANSIENT: [u16; 5] = [408, 429, 502, 503, 504];
 const CHECK: &str = "/v1/check";
 const SUSPECTS: &str = "/v1/ring/suspects";
 
+/// The code of an error after which a backup begins again.
+pub const BEGIN_AGAIN: &str = "begin_again";
+
+/// An error of the node.
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
+pub struct Rejected {
+    pub code: String,
+    pub message: String,
+}
+
 /// The node through which the cluster is read or written.
 #[derive(Clone, Debug, Args)]
 pub struct RemoteNode {
@@ -43,17 +55,50 @@ pub struct RemoteNode {
 impl RemoteNode {
     /// The node's settings. Only a node that is not ready is asked again, so a wrong address is reported at once.
     pub async fn settings(&self) -> Result<StoreSettings, CommandFailure> {
-        let address = &self.whom.address;
+        self.settings_if_any().await?.ok_or_else(|| self.without_backups())
+    }
+
+    /// The same; `None` from a node without the store.
+    pub async fn settings_if_any(&self) -> Result<Option<StoreSettings>, CommandFailure> {
         let answer = self.whom.client().get("/v1/backup").await.map_err(AskError::into_failure)?;
         match answer.status {
             200 => Ok(read(&answer.body)?),
             503 => self.ask("GET", "/v1/backup", &[], json).await,
-            404 => Err(anyhow!(
-                "{address} does not support backups; is it an older release, or without the store?"
-            )
-            .into()),
+            404 => Ok(None),
             status => Err(rejection(status, answer.body.as_bytes())),
         }
+    }
+
+    /// The failure for a node that lacks the routes.
+    pub fn without_backups(&self) -> CommandFailure {
+        let address = &self.whom.address;
+        anyhow!("{address} does not support backups; is it an older release, or without the store?")
+            .into()
+    }
+
+    /// What a snapshot can hold.
+    pub async fn contents(&self) -> Result<Contents, CommandFailure> {
+        self.ask("GET", "/v1/backup/contents", &[], json).await
+    }
+
+    /// The same; `None` from a release without snapshots.
+    pub async fn contents_if_any(&self) -> Result<Option<Contents>, CommandFailure> {
+        match self.contents().await {
+            Err(failure) if code_of(&failure) == Some("unknown_route") => Ok(None),
+            contents => contents.map(Some),
+        }
+    }
+
+    /// Creates a namespace.
+    pub async fn create(&self, name: &str, settings: Patch) -> Result<(), CommandFailure> {
+        let path = format!("/v1/namespaces/{}", segment(name));
+        let created = self.whom.order("PUT", &path, &serde_json::to_string(&settings)?).await;
+        created.map(drop).map_err(|it| it.context(format!("cannot create namespace {name}")))
+    }
+
+    /// A client that does not retry.
+    pub fn client(&self) -> NodeClient<'_> {
+        self.whom.client()
     }
 
     /// The current ring.
@@ -152,7 +197,8 @@ impl RemoteNode {
         })
     }
 
-    async fn ask<T>(
+    /// Sends a request until it succeeds, fails for good, or the time for retries has passed.
+    pub async fn ask<T>(
         &self,
         method: &str,
         path: &str,
@@ -192,8 +238,14 @@ impl RemoteNode {
     }
 }
 
-fn json<T: DeserializeOwned>(body: Bytes) -> Option<T> {
+/// Decodes a response in JSON.
+pub fn json<T: DeserializeOwned>(body: Bytes) -> Option<T> {
     serde_json::from_slice(&body).ok()
+}
+
+/// The code of the node's error that has caused `failure`, if any.
+pub fn code_of(failure: &CommandFailure) -> Option<&str> {
+    failure.cause.downcast_ref::<Rejected>().map(|it| it.code.as_str())
 }
 
 fn is_unknown_route(body: &[u8]) -> bool {
@@ -202,7 +254,9 @@ fn is_unknown_route(body: &[u8]) -> bool {
 
 fn rejection(status: u16, body: &[u8]) -> CommandFailure {
     match serde_json::from_slice(body) {
-        Ok(ErrorBody { error }) => anyhow!(error.message).into(),
+        Ok(ErrorBody { error }) => {
+            Rejected { code: error.code.to_string(), message: error.message }.into()
+        }
         Err(_) => anyhow!("status {status}: {}", String::from_utf8_lossy(body)).into(),
     }
 }

@@ -9,17 +9,21 @@ use std::time::UNIX_EPOCH;
 use anyhow::ensure;
 use peer_ring::Wall;
 use peer_ring_kv::backup::StoreSettings;
-use peer_ring_kv::backup::file::{BackupHeader, BackupReader, FileError};
+use peer_ring_kv::backup::file::{AnyBlock, BackupHeader, BackupReader, FileError, Manifest};
 use peer_ring_kv::namespace::{Consistency, NamespaceReport, configured_name};
 
 use crate::backup::is_among;
-use crate::backup::progress::keys;
+use crate::backup::output::AppCounts;
+use crate::backup::progress::{keys, records};
 use crate::table::thousands;
 use crate::utc::Utc;
 
 /// The summary of an intact backup file.
 pub struct BackupSummary {
     header: BackupHeader,
+    /// `None` without a snapshot.
+    manifest: Option<Manifest>,
+    apps: AppCounts,
     namespaces: BTreeMap<String, NamespaceSizes>,
 }
 
@@ -42,7 +46,15 @@ impl BackupSummary {
         let (header, mut reader) = BackupReader::open(BufReader::new(file))?;
         let mut namespaces = BTreeMap::<_, NamespaceSizes>::new();
         let now_ms = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis();
-        while let Some(block) = reader.block()? {
+        let (manifest, mut apps) = (reader.manifest().cloned(), AppCounts::default());
+        while let Some(block) = reader.any_block()? {
+            let block = match block {
+                AnyBlock::Store(block) => block,
+                AnyBlock::App(block) => {
+                    apps.add(&block);
+                    continue;
+                }
+            };
             let sizes = namespaces.entry(block.namespace).or_default();
             let pairs = block.entries.windows(2).filter(|it| it[0].key == it[1].key);
             sizes.siblings += pairs.filter(|it| it[1].is_counted()).count() as u64;
@@ -57,7 +69,53 @@ impl BackupSummary {
                 }
             }
         }
-        Ok(Self { header, namespaces })
+        Ok(Self { header, manifest, apps, namespaces })
+    }
+
+    /// The apps besides the store.
+    pub fn apps(&self) -> Vec<String> {
+        self.manifest.iter().flat_map(|it| it.apps.clone()).collect()
+    }
+
+    /// The number of an app's records.
+    pub fn records_of(&self, app: &str) -> u64 {
+        self.apps.records.get(app).copied().unwrap_or(0)
+    }
+
+    /// Whether an app has siblings.
+    pub fn has_siblings(&self, app: &str) -> bool {
+        self.apps.with_siblings.contains(app)
+    }
+
+    /// The number of partitions that its apps had.
+    pub fn partitions(&self) -> u32 {
+        self.manifest.as_ref().map_or(0, |it| it.partitions)
+    }
+
+    /// Checks the names of apps on the command line.
+    pub fn check_apps(&self, skipped: &[String], replaced: &[String]) -> anyhow::Result<()> {
+        for name in skipped.iter().chain(replaced) {
+            ensure!(self.apps().contains(name), "the backup has no app {name}");
+        }
+        ensure!(
+            replaced.is_empty() || self.header.node.is_none(),
+            "the backup of one node cannot replace all records of an app"
+        );
+        Ok(())
+    }
+
+    /// Whether it has keys of the store.
+    pub fn has_keys(&self) -> bool {
+        !self.namespaces.is_empty()
+    }
+
+    /// The namespaces whose settings it has, and that the node lacks.
+    pub fn missing<'a>(
+        &'a self,
+        node: &'a StoreSettings,
+    ) -> impl Iterator<Item = &'a NamespaceReport> {
+        let all = self.manifest.iter().flat_map(|it| &it.namespaces);
+        all.filter(|it| !node.namespaces.contains(&it.name))
     }
 
     /// The number of keys.
@@ -74,12 +132,17 @@ impl BackupSummary {
     /// that the operator meant to keep.
     pub fn skip(&mut self, names: &[String]) -> anyhow::Result<()> {
         for name in names {
+            let mut defined = self.manifest.iter().flat_map(|it| &it.namespaces);
             ensure!(
-                self.namespaces.keys().any(|it| is_among(it, std::slice::from_ref(name))),
+                self.namespaces.keys().any(|it| is_among(it, std::slice::from_ref(name)))
+                    || defined.any(|it| it.name == *name),
                 "the backup has no namespace {name} to skip"
             );
         }
         self.namespaces.retain(|name, _| !is_among(name, names));
+        self.manifest
+            .iter_mut()
+            .for_each(|it| it.namespaces.retain(|it| !names.contains(&it.name)));
         Ok(())
     }
 
@@ -88,10 +151,15 @@ impl BackupSummary {
         let names = self.namespaces.keys().map(|name| configured_name(name));
         let missing =
             BTreeSet::from_iter(names.filter(|name| !node.namespaces.iter().any(|it| it == name)));
+        let cure = match missing.iter().all(|name| self.missing(node).any(|it| it.name == *name)) {
+            true => "--create-namespaces",
+            false => {
+                "`peer-ring namespace create` with the former settings, which this backup does not hold,"
+            }
+        };
         ensure!(
             missing.is_empty(),
-            "the cluster has no namespace {}; use `peer-ring namespace create` with the former settings, \
-             which a backup does not hold, or --skip-namespace",
+            "the cluster has no namespace {}; use {cure} or --skip-namespace",
             Vec::from_iter(missing).join(", ")
         );
         for (name, sizes) in &self.namespaces {
@@ -138,9 +206,13 @@ impl fmt::Display for BackupSummary {
         let BackupHeader { cluster, node, began_at_ms } = &self.header;
         let node = node.as_ref().map(|node| format!("node {node} in ")).unwrap_or_default();
         let began = Utc(Wall(*began_at_ms));
-        write!(f, "verified the backup of {node}cluster {cluster} from {began}")?;
+        let what = if self.manifest.is_some() { "" } else { ", which is no snapshot" };
+        write!(f, "verified the backup of {node}cluster {cluster} from {began}{what}")?;
         for (name, sizes) in &self.namespaces {
             write!(f, "\n  {name}: {}", keys(sizes.keys))?;
+        }
+        for (name, count) in &self.apps.records {
+            write!(f, "\n  app {name}: {}", records(*count))?;
         }
         Ok(())
     }

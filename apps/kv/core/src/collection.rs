@@ -30,6 +30,7 @@
 mod call;
 mod check;
 mod dump;
+mod frozen;
 mod inspection;
 mod orphans;
 mod repair;
@@ -41,6 +42,8 @@ pub use call::{Answer, Call};
 #[doc(hidden)]
 pub use check::{damage_of_lone_head, damaged_keys};
 pub use dump::{Chunk, Dumped, Progress};
+#[doc(hidden)]
+pub use frozen::Frozen;
 #[doc(hidden)]
 pub use inspection::{Finding, Inspection};
 pub(crate) use orphans::clear_pages;

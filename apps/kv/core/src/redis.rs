@@ -14,6 +14,7 @@ pub mod command;
 mod error;
 mod float;
 mod keys;
+mod load;
 mod op;
 #[doc(hidden)]
 pub mod parse;
@@ -38,6 +39,7 @@ pub(crate) use run::Ran;
 #[doc(hidden)]
 pub use {
     error::CommandError,
+    load::Strings,
     op::{Call, ExpireIf, KeyOp, Op, PIPELINE, SetOp, TRANSACTION, position},
     query::Query,
     watch::{Watched, WatchedState},

@@ -14,9 +14,9 @@ use crate::app::{Action, Command, Found, Kv, Quorum, Reply};
 use crate::collection::{
     Answer, Call, CollectionError, Dumped, Kind, Progress, bytes_of, position_of_pages,
 };
+use crate::inspection;
 use crate::namespace::{Namespace, Settings, configured_name};
 use crate::page::slot;
-use crate::{inspection, long_key};
 
 /// The number of keys after which a page ends.
 const PAGE_KEYS_MAX: u32 = 2_048;
@@ -188,10 +188,5 @@ async fn chunks(
 
 /// Converts a stored record to an entry; `None` if the record of a long key is malformed.
 fn entry(key: Bytes, Found { value, expires, .. }: Found) -> Option<Entry> {
-    if !long_key::stands_for_longer(&key) {
-        return Some(Entry { key, value, expires });
-    }
-    let key = long_key::name(&key, value.clone())?;
-    let value = value.slice(long_key::extra_bytes(key.len())..);
-    Some(Entry { key, value, expires })
+    Entry::of_record(key, value, expires)
 }

@@ -5,8 +5,13 @@
 //! | kind | how many | payload |
 //! |---|---|---|
 //! | `H` | one | the [`BackupHeader`], as JSON |
+//! | `M` | one | the [`Manifest`], as JSON |
 //! | `B` | any | a [`BackupBlock`]: name length (4 bytes), the name, a list as in `entry.rs` |
-//! | `E` | one | the number of entries in the file (8 bytes) |
+//! | `A` | any | an [`AppBlock`]: name length (4 bytes), the name, the partition (2 bytes), [packed records](peer_ring_core::backup::RawRecord) |
+//! | `E` | one | the number of the store's entries in the file (8 bytes) |
+//!
+//! The payload of `B` and `A` is compressed: its length (4 bytes, little-endian), then one LZ4 block. Version 1 has
+//! neither `M` nor `A`, and is not compressed.
 //!
 //! A record is its kind (1 byte), the payload's length and that length inverted (4 bytes each), the
 //! payload, and a checksum (8 bytes). Numbers are big-endian. The checksum is the payload's XXH3,
@@ -14,17 +19,24 @@
 
 use std::io::{self, Read, Write};
 
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
+use peer_ring_core::backup::unpack;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::entry::{self, Entry};
+use crate::namespace::NamespaceReport;
 
 const MAGIC: [u8; 17] = *b"peer-ring backup\n";
-const VERSION: u32 = 1;
+const VERSION: u32 = 2;
+/// No LZ4 block holds more than so many times its own size.
+const RATIO_MAX: usize = 255;
 
 const HEADER: u8 = b'H';
+const MANIFEST: u8 = b'M';
+const APP: u8 = b'A';
 const BLOCK: u8 = b'B';
 const END: u8 = b'E';
 
@@ -37,6 +49,40 @@ pub struct BackupHeader {
     pub node: Option<String>,
     /// When the backup began, in milliseconds since the Unix epoch.
     pub began_at_ms: u64,
+}
+
+/// What a backup with a snapshot holds besides the store's keys.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct Manifest {
+    /// The cluster's number of partitions.
+    pub partitions: u32,
+    /// The apps besides the store, also those without records.
+    pub apps: Vec<String>,
+    /// The settings of the store's namespaces.
+    pub namespaces: Vec<NamespaceReport>,
+}
+
+/// Some records of an app besides the store.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub struct AppBlock {
+    /// The app's name.
+    pub app: String,
+    /// The partition that they were in.
+    pub partition: u16,
+    /// They are [packed](peer_ring_core::backup::RawRecord::pack).
+    pub records: Bytes,
+}
+
+/// A block of either kind.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub enum AnyBlock {
+    /// Of the store.
+    Store(BackupBlock),
+    /// Of another app.
+    App(AppBlock),
 }
 
 /// Some entries of one namespace.
@@ -56,7 +102,9 @@ pub enum FileError {
     #[error("this is not a peer-ring backup")]
     NotABackup,
     /// The file has this unknown version.
-    #[error("the backup has format version {0}, but this release reads only version {VERSION}")]
+    #[error(
+        "the backup has format version {0}, but this release reads only up to version {VERSION}"
+    )]
     Version(u32),
     /// The end record is missing.
     #[error("the backup is incomplete: its end is missing")]
@@ -72,19 +120,32 @@ pub enum FileError {
 /// Writes a backup file. The file is invalid until [`BackupWriter::finish`] returns.
 pub struct BackupWriter<W> {
     to: W,
+    is_compressed: bool,
     checksum: u64,
     entries: u64,
 }
 
 impl<W: Write> BackupWriter<W> {
-    /// Begins a file.
+    /// Begins a file of version 1, which every release reads.
     ///
     /// # Errors
     /// The error of `to`. The same applies to the methods below.
-    pub fn new(mut to: W, header: &BackupHeader) -> io::Result<Self> {
+    pub fn new(to: W, header: &BackupHeader) -> io::Result<Self> {
+        Self::begin(to, 1, header)
+    }
+
+    /// Begins a file of the latest version.
+    #[doc(hidden)]
+    pub fn with_manifest(to: W, header: &BackupHeader, manifest: &Manifest) -> io::Result<Self> {
+        let mut writer = Self::begin(to, VERSION, header)?;
+        writer.record(MANIFEST, &serde_json::to_vec(manifest)?)?;
+        Ok(writer)
+    }
+
+    fn begin(mut to: W, version: u32, header: &BackupHeader) -> io::Result<Self> {
         to.write_all(&MAGIC)?;
-        to.write_all(&VERSION.to_be_bytes())?;
-        let mut writer = Self { to, checksum: 0, entries: 0 };
+        to.write_all(&version.to_be_bytes())?;
+        let mut writer = Self { to, is_compressed: version > 1, checksum: 0, entries: 0 };
         writer.record(HEADER, &serde_json::to_vec(header)?)?;
         Ok(writer)
     }
@@ -95,7 +156,15 @@ impl<W: Write> BackupWriter<W> {
         entry::put_field(block.namespace.as_bytes(), &mut payload);
         entry::encode(&block.entries, &mut payload);
         self.entries += block.entries.len() as u64;
-        self.record(BLOCK, &payload)
+        self.record(BLOCK, &if self.is_compressed { compress(&payload)? } else { payload })
+    }
+
+    /// Appends a block of another app, to a file with a manifest.
+    #[doc(hidden)]
+    pub fn app_block(&mut self, AppBlock { app, partition, records }: &AppBlock) -> io::Result<()> {
+        let mut name = Vec::new();
+        entry::put_field(app.as_bytes(), &mut name);
+        self.record(APP, &compress(&[&name[..], &partition.to_be_bytes(), records].concat())?)
     }
 
     /// Appends the end record, and flushes.
@@ -118,6 +187,8 @@ impl<W: Write> BackupWriter<W> {
 /// Reads and verifies a backup file, one block at a time.
 pub struct BackupReader<R> {
     from: R,
+    /// `None` in version 1.
+    manifest: Option<Manifest>,
     offset: u64,
     checksum: u64,
     entries: u64,
@@ -129,30 +200,62 @@ impl<R: Read> BackupReader<R> {
     /// # Errors
     /// [`FileError`] says what is wrong with the file. The same applies to [`BackupReader::block`].
     pub fn open(from: R) -> Result<(BackupHeader, Self), FileError> {
-        let mut reader = Self { from, offset: 0, checksum: 0, entries: 0 };
+        let mut reader = Self { from, manifest: None, offset: 0, checksum: 0, entries: 0 };
         if reader.up_to(MAGIC.len() as u64)? != MAGIC {
             return Err(FileError::NotABackup);
         }
         let version = u32::from_be_bytes(reader.array()?);
-        if version != VERSION {
+        if !(1..=VERSION).contains(&version) {
             return Err(FileError::Version(version));
         }
-        let damaged = FileError::Damaged(reader.offset);
-        let (kind, payload) = reader.record()?;
-        let header = serde_json::from_slice(&payload).ok().filter(|_| kind == HEADER);
-        Ok((header.ok_or(damaged)?, reader))
+        let header = reader.json(HEADER)?;
+        reader.manifest = (version > 1).then(|| reader.json(MANIFEST)).transpose()?;
+        Ok((header, reader))
     }
 
-    /// The next block. `None` means that the whole file has been read and is intact.
+    /// `None` for a backup without a snapshot.
+    #[doc(hidden)]
+    pub fn manifest(&self) -> Option<&Manifest> {
+        self.manifest.as_ref()
+    }
+
+    /// The next block of the store. `None` means that the whole file has been read and is intact.
     pub fn block(&mut self) -> Result<Option<BackupBlock>, FileError> {
+        loop {
+            match self.any_block()? {
+                Some(AnyBlock::App(_)) => {}
+                Some(AnyBlock::Store(block)) => return Ok(Some(block)),
+                None => return Ok(None),
+            }
+        }
+    }
+
+    /// The same, with the blocks of other apps.
+    #[doc(hidden)]
+    pub fn any_block(&mut self) -> Result<Option<AnyBlock>, FileError> {
         let damaged = FileError::Damaged(self.offset);
         let (kind, payload) = self.record()?;
         if kind == END && *payload == self.entries.to_be_bytes() && self.up_to(1)?.is_empty() {
             return Ok(None);
         }
-        let block = decode_block(payload).filter(|_| kind == BLOCK).ok_or(damaged)?;
-        self.entries += block.entries.len() as u64;
-        Ok(Some(block))
+        let block = match (kind, &self.manifest) {
+            (BLOCK, None) => decode_block(payload),
+            (BLOCK, Some(_)) => decompress(&payload).and_then(decode_block),
+            (APP, Some(manifest)) => {
+                decompress(&payload).and_then(|it| decode_app_block(it, manifest))
+            }
+            _ => None,
+        };
+        if let Some(AnyBlock::Store(block)) = &block {
+            self.entries += block.entries.len() as u64;
+        }
+        block.map(Some).ok_or(damaged)
+    }
+
+    fn json<T: DeserializeOwned>(&mut self, wanted: u8) -> Result<T, FileError> {
+        let damaged = FileError::Damaged(self.offset);
+        let (kind, payload) = self.record()?;
+        serde_json::from_slice(&payload).ok().filter(|_| kind == wanted).ok_or(damaged)
     }
 
     fn record(&mut self) -> Result<(u8, Bytes), FileError> {
@@ -187,9 +290,31 @@ fn checksum(previous: u64, kind: u8, payload: &[u8]) -> u64 {
     xxh3_64_with_seed(payload, previous ^ u64::from(kind))
 }
 
-fn decode_block(mut payload: Bytes) -> Option<BackupBlock> {
+fn compress(payload: &[u8]) -> io::Result<Vec<u8>> {
+    u32::try_from(payload.len()).map_err(io::Error::other)?;
+    Ok(lz4_flex::compress_prepend_size(payload))
+}
+
+fn decompress(payload: &[u8]) -> Option<Bytes> {
+    let (length, block) = lz4_flex::block::uncompressed_size(payload).ok()?;
+    let whole = (length / RATIO_MAX <= block.len()).then(|| lz4_flex::decompress(block, length));
+    Some(whole?.ok()?.into())
+}
+
+fn decode_app_block(mut payload: Bytes, manifest: &Manifest) -> Option<AnyBlock> {
+    let app = String::from_utf8(entry::take_field(&mut payload)?.into()).ok()?;
+    let partition = payload.try_get_u16().ok()?;
+    let is_known = manifest.apps.contains(&app) && u32::from(partition) < manifest.partitions;
+    (is_known && unpack(&payload).is_some()).then_some(AnyBlock::App(AppBlock {
+        app,
+        partition,
+        records: payload,
+    }))
+}
+
+fn decode_block(mut payload: Bytes) -> Option<AnyBlock> {
     let namespace = String::from_utf8(entry::take_field(&mut payload)?.into()).ok()?;
-    Some(BackupBlock { namespace, entries: entry::decode(payload)? })
+    Some(AnyBlock::Store(BackupBlock { namespace, entries: entry::decode(payload)? }))
 }
 
 #[cfg(test)]

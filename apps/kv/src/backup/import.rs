@@ -6,7 +6,7 @@ use peer_ring::{Failure, Handle};
 use peer_ring_kv_core::long_action;
 
 use super::latest::Latest;
-use super::{BackupError, Entry, Restored};
+use super::{BackupError, Entry, Restored, bulk};
 use crate::app::{Action, Command, Kv, Quorum, Reply};
 use crate::change::{Change, Condition, Edit, Shown, Sizes, Unmet};
 use crate::collection::{Answer, Call, Chunk};
@@ -28,7 +28,8 @@ pub(crate) async fn batch(
     only_missing: bool,
 ) -> Result<Restored, BackupError> {
     let (chunks, strings): (Vec<_>, Vec<_>) = entries.into_iter().partition(Entry::is_chunk);
-    let mut restored = match only_missing {
+    let (mut restored, strings) = bulk::write(handle, namespace, strings, only_missing).await?;
+    restored += match only_missing {
         true => missing(handle, namespace, &strings).await?,
         false => all(handle, namespace, &strings, false).await?,
     };

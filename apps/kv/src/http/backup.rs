@@ -6,6 +6,7 @@
 //! | `GET /v1/backup/{partition}` | the names of the namespaces to read there |
 //! | `GET /v1/backup/{partition}/{namespace}/{slot}` | a [page](crate::backup::Page) |
 //! | the same with `?name_damaged` | a page that [names](crate::backup::Entry::damage) damaged collections, where the other fails |
+//! | `POST /v1/backup/snapshots/{id}/{partition}/store/{n}`, with a [`SnapshotQuery`] | a [page](crate::backup::SnapshotPage) of the agreed namespaces in the register `n` |
 //! | `POST /v1/restore/{namespace}/all`, or `/missing`, with a batch | [`Restored`] |
 
 use std::sync::Arc;
@@ -16,15 +17,20 @@ use axum::extract::{Path, State};
 use axum::http::{HeaderMap, Uri};
 use axum::routing::{get, post};
 use axum::{Json, Router};
+use bytes::Bytes;
+use peer_ring::backup::Backups;
 use peer_ring::security::Rights;
 use peer_ring::{Failure, Key};
+use peer_ring_core::id::{NamespaceId, PartitionId};
 use peer_ring_fronts::HttpError;
 use serde::Deserialize;
 
 use super::problem::Problem;
 use super::routes::{Api, By, check_origin, declared_bytes};
+use crate::app::split_record_key;
+use crate::backup::snapshot::Part;
 use crate::backup::{
-    BATCH_BYTES_MAX, BackupError, Restored, StoreSettings, decode, export, import,
+    BATCH_BYTES_MAX, BackupError, Restored, SnapshotQuery, StoreSettings, decode, export, import,
 };
 use crate::client::UnknownNamespace;
 use crate::namespace::Namespace;
@@ -46,6 +52,7 @@ pub(super) fn router() -> Router<Arc<Api>> {
         .route("/v1/backup", get(settings))
         .route("/v1/backup/{partition}", get(namespaces))
         .route("/v1/backup/{partition}/{namespace}/{slot}", get(page))
+        .route("/v1/backup/snapshots/{id}/{partition}/store/{n}", post(snapshot_page))
         .route("/v1/restore/{namespace}/{keys}", post(restore))
 }
 
@@ -85,6 +92,33 @@ async fn page(
         export::page(&api.handle, &namespace, (start_of(&api, partition)?, slot), names_damaged)
             .await;
     Ok(page.map_err(|error| problem(error, Problem::Failed))?.encode())
+}
+
+async fn snapshot_page(
+    State(api): State<Arc<Api>>,
+    by: By,
+    path: PathParams<(u64, u16, u8)>,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Bytes, Problem> {
+    let Path((id, partition, n)) = path.or(Err(HttpError::UNKNOWN_ROUTE))?;
+    check_origin(&headers)?;
+    let (query, _share) = api.body(declared_bytes(&headers), body, BATCH_BYTES_MAX as u64).await?;
+    let query: SnapshotQuery = peer_ring_core::app::decode(&query).or(Err(Problem::BadBatch))?;
+    let (store, view) = (api.handle.current_app(), api.handle.view());
+    let ring = view.ring.as_ref().ok_or(Failure::NotReady)?;
+    let is_wanted = |name: &str| {
+        let count = |it| ring.register(store.namespaces().settings(&it).n.get());
+        ring.is_agreed(NamespaceId::of(name)) && store.namespaces().find(name).map(count) == Some(n)
+    };
+    let part =
+        Part { backups: Backups::new(&api.handle), id, register: (PartitionId(partition), n) };
+    let page = part.page(query, is_wanted).await.map_err(HttpError::from)?;
+    // The page may end before a key of the next namespace.
+    let next = page.next.as_deref().and_then(split_record_key).filter(|(_, key)| !key.is_empty());
+    let names = page.blocks.iter().map(|it| it.namespace.as_str()).chain(next.map(|it| it.0));
+    names.into_iter().try_for_each(|name| by.require(Rights::READ, name))?;
+    Ok(page.encode())
 }
 
 async fn restore(

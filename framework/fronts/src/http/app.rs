@@ -47,7 +47,7 @@ impl AppRoutes {
 
 impl AppPaths {
     pub(super) fn has(&self, uri: &Uri) -> bool {
-        self.all.iter().any(|prefix| uri.path().starts_with(prefix))
+        self.all.iter().chain([&super::backup::PREFIX]).any(|prefix| uri.path().starts_with(prefix))
     }
 
     pub(super) fn may_explain(&self, uri: &Uri) -> bool {

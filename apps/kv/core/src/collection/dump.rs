@@ -1,6 +1,6 @@
 //! A collection in **chunks**, as a backup holds it.
 //!
-//! Each chunk is read by a change of its own, so only a collection of one chunk is a snapshot. A chunk holds no entry
+//! Without a [snapshot](super::Frozen), each chunk is read by a change of its own. A chunk holds no entry
 //! that follows from another. Loading derives those, so the result is consistent whatever was written meanwhile.
 //!
 //! If the key gets another collection meanwhile, the dump starts again.
@@ -10,14 +10,15 @@
 use std::ops::ControlFlow;
 
 use bytes::Bytes;
+use peer_ring_core::hlc::Stamp;
 use serde::{Deserialize, Serialize};
 
 use crate::collection::stream_rules::StreamRules;
 use crate::head::{CollectionError, Id, Kind, MARK};
 use crate::history::Event;
-use crate::open_collection::Store;
 use crate::open_collection::entries::{ListMeta, decode, decode_score, encode, split_member_key};
 use crate::open_collection::tree::Entry;
+use crate::open_collection::{Collection, Store};
 use crate::queue;
 use crate::record::Expiry;
 
@@ -72,11 +73,21 @@ impl Progress {
     /// Reads the next chunk. That is a first one if the collection was replaced, and an empty one if it is gone.
     /// A value of another type is an error.
     pub(super) fn read(self, store: &dyn Store, key: &Bytes) -> Result<Dumped, CollectionError> {
-        let mut collection = store.open(key, self.kind)?.whole()?;
+        let collection = store.open(key, self.kind)?;
+        self.read_from(collection, store.stamp())
+    }
+
+    /// The same from an open collection. A dump that begins gets the `name`.
+    pub(super) fn read_from(
+        self,
+        collection: Collection<'_>,
+        name: Stamp,
+    ) -> Result<Dumped, CollectionError> {
+        let mut collection = collection.whole()?;
         let id = collection.head.pages.map(|(id, _)| id);
         let Self { kind, dump, number, from, .. } =
             if id == self.id { self } else { Self::start(self.kind) };
-        let dump = if number == 0 { store.stamp().0 } else { dump };
+        let dump = if number == 0 { name.0 } else { dump };
         let first = if kind == Kind::List { collection.meta::<ListMeta>()?.first } else { 0 };
         let section = match kind {
             Kind::SortedSet => 0..collection.members(),

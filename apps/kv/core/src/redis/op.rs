@@ -10,7 +10,7 @@ use crate::history::TimerPass;
 use crate::long_key;
 use crate::record::Expiry;
 use crate::redis::row::Row;
-use crate::redis::{CommandError, Query, Value, Watched, Words};
+use crate::redis::{CommandError, Query, Strings, Value, Watched, Words};
 use crate::unmet::TooLarge;
 
 /// The most that a command or a key adds to the encoding of a program.
@@ -74,6 +74,8 @@ pub enum Op {
     SetTimers(TimerPass),
     /// `WATCH` of one key, from the feature level on. Its reply is the key's state, in postcard.
     Watch(Bytes),
+    /// A part of a restore. No Redis client sends it.
+    Load(Box<Strings>),
 }
 
 /// A command on one key.
@@ -201,6 +203,7 @@ impl Program {
         let bytes = |op: &Op| match op {
             Op::Key(_, KeyOp::IncrementFloat(value)) => value.len(),
             Op::Say(value) => value.bytes(),
+            Op::Load(strings) => strings.bytes(),
             Op::Collection(words) => words.bytes(),
             Op::Key(
                 _,
@@ -231,7 +234,7 @@ impl Op {
             Self::SetAll { pairs: all, .. } => pairs = all,
             Self::Collection(own) => words = Some(own.keys()),
             Self::Inspect(step) => two = [step.key.as_ref(), None],
-            Self::Say(_) | Self::SetTimers(_) => {}
+            Self::Say(_) | Self::SetTimers(_) | Self::Load(_) => {}
         }
         let pairs = pairs.iter().map(|(key, _)| key);
         // Programs pass a script the empty key in place of one that it is not to use.

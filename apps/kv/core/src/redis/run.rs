@@ -153,6 +153,7 @@ impl<'a, 'r> Runner<'_, 'a, 'r> {
             },
             Op::Eval(call) => self.eval(&call)?,
             Op::Say(value) => value,
+            Op::Load(strings) => strings.run(self.keys),
             Op::Inspect(step) => {
                 // A repair frees about as much as it writes.
                 self.keys.records.use_reserve();
