@@ -1,5 +1,5 @@
 //! The swarm by itself, without the rest of the binary:
-//! `swarm FIRST COUNT [--weak] [--changes] [--levels] [--reshapes] [--all | --limiter | --pubsub | --queue | --blocking] [--nodes N] [--hashes] [--jobs N] [--planted NAME] [--report [--keep
+//! `swarm FIRST COUNT [--weak] [--changes] [--levels] [--reshapes] [--all | --limiter | --pubsub | --queue | --blocking | --snapshots] [--nodes N] [--hashes] [--jobs N] [--planted NAME] [--report [--keep
 //! DIR]]`, or
 //! `swarm --replay FILE [--planted NAME]`, or `swarm FIRST COUNT --forks [--planted NAME]`, or `swarm --events SEED|FILE`, or
 //! `swarm --explain SEED|FILE [--planted NAME] [--draw FILE.svg]`.
@@ -7,7 +7,7 @@
 //! Prints the failures or each run's hash, and exits with 1 on a violation. With `--nodes`, every
 //! cluster has N nodes, three replicas and majority quorums. With `--changes`, nearly every run
 //! has changes. With `--levels`, most are causal, or have siblings or a quorum clock. With `--reshapes`,
-//! nearly all change their partitions or their namespace. With `--all`, `--limiter`, `--pubsub`, `--queue` or `--blocking`, that subject runs instead of the
+//! nearly all change their partitions or their namespace. With `--all`, `--limiter`, `--pubsub`, `--queue`, `--blocking` or `--snapshots`, that subject runs instead of the
 //! store. `--planted` enables the named bug in a
 //! build with `--cfg planted="any"`.
 //!
@@ -25,6 +25,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
+use peer_ring_sim::all::snapshots::{self, Snapshots};
 use peer_ring_sim::all::{self, Product};
 use peer_ring_sim::check::Violation;
 use peer_ring_sim::limiter::{self, Limits};
@@ -102,6 +103,7 @@ fn look(arguments: &Arguments) -> Result<bool, String> {
             is_silent
         }
         () if arguments.has("--limiter") => look_at(&Limits, arguments),
+        () if arguments.has("--snapshots") => look_at(&Snapshots, arguments),
         () if arguments.has("--pubsub") => look_at(&Hubs, arguments),
         () if arguments.has("--blocking") => look_at(&Blocking::default(), arguments),
         () if arguments.has("--queue") => look_at(&Queues, arguments),
@@ -153,7 +155,9 @@ fn look_at(subject: &impl Subject, arguments: &Arguments) -> Result<bool, String
 
 /// Enables the planted bug `name`.
 fn plant(name: &str) -> Result<(), String> {
-    let bugs = [all::BUGS, limiter::BUGS, pubsub::BUGS, queue::BUGS, blocking::BUGS].concat();
+    let bugs =
+        [all::BUGS, limiter::BUGS, pubsub::BUGS, queue::BUGS, blocking::BUGS, snapshots::BUGS]
+            .concat();
     if !bugs.iter().map(|it| it.0).chain(all::STORIES.map(|it| it.0)).any(|known| known == name) {
         let bug = planted::find(name).map_err(|why| why.to_string())?;
         return choose(bug.name);

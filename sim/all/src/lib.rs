@@ -15,6 +15,8 @@ mod losses;
 mod model;
 mod search;
 mod settings;
+#[doc(hidden)]
+pub mod snapshots;
 mod told;
 mod trees;
 

@@ -31,6 +31,7 @@ mod readme_apps;
 mod regressions;
 mod reshaping;
 mod scenes;
+mod snapshots;
 mod story;
 mod switching;
 mod town;

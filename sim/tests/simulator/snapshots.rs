@@ -1,0 +1,54 @@
+//! Snapshots under the default swarm: silent as they are, and not with any of their planted bugs.
+
+use std::path::{Path, PathBuf};
+
+use peer_ring_sim::all::snapshots::{BUGS, Snapshots};
+use peer_ring_sim::run::swarm::{self, Options};
+use peer_ring_sim::{run, schedule};
+
+use crate::planted::planted_build;
+
+fn kept(bug: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("schedules/snapshots/{bug}.schedule"))
+}
+
+/// What the swarm with all bugs prints, in fields.
+fn said(arguments: &[&str]) -> Vec<String> {
+    let output = planted_build().swarm().args(arguments).arg("--snapshots").output().unwrap();
+    let text = String::from_utf8(output.stdout).unwrap();
+    text.split([':', '\t']).map(|field| field.trim().to_owned()).collect()
+}
+
+#[test]
+fn no_snapshot_is_torn() {
+    let report = swarm::run(&Snapshots, &Options { seeds: 60, ..Options::default() }, |_| {});
+    assert!(report.failures.is_empty(), "{:?}", report.failures);
+}
+
+#[test]
+fn the_schedule_of_each_bug_is_silent_without_it_and_has_a_story() {
+    for (bug, _) in BUGS {
+        let text = std::fs::read_to_string(kept(bug)).unwrap();
+        let (watched, _) =
+            run::record(&Snapshots, &schedule::read(&Snapshots, &text).unwrap().plan);
+        assert_eq!(watched.outcomes.violation, None, "{bug}");
+    }
+}
+
+#[test]
+#[ignore = "it builds the simulator anew; .ci/long runs it"]
+fn each_bug_is_found_by_the_swarm_and_by_its_schedule() {
+    for (bug, claims) in BUGS {
+        let found = said(&["0", "10000", "--jobs", "1", "--planted", bug]);
+        assert!(found.get(1).is_some_and(|it| claims.contains(&it.as_str())), "{bug}: {found:?}");
+        let shown = said(&["--replay", kept(bug).to_str().unwrap(), "--planted", bug]);
+        assert!(claims.contains(&shown[0].as_str()), "{bug}: {shown:?}");
+    }
+}
+
+#[test]
+#[ignore = "it builds the simulator anew; .ci/long runs it"]
+fn a_thousand_seeds_are_silent() {
+    let report = said(&["1000", "1000", "--report"]);
+    assert_eq!((&*report[0], &*report[2]), ("1000", "-"), "{report:?}");
+}
