@@ -207,9 +207,10 @@ fn twenty_backups_under_load_each_restore_the_exact_total() {
     let binary = Path::new(env!("CARGO_BIN_EXE_ledger")).with_file_name("peer-ring");
     let run = |command: &str, file: &Path, at: SocketAddr| {
         let mut line = Command::new(&binary);
-        let (code, said) =
-            Process::start(line.arg(command).arg(file).args(["--address", &at.to_string()]))
-                .ended(2 * PATIENCE);
+        let (code, said) = Process::start(
+            line.args(command.split(' ')).arg(file).args(["--address", &at.to_string()]),
+        )
+        .ended(2 * PATIENCE);
         assert_eq!(code, Some(0), "{said}");
     };
     let (source, mut nodes) = Ledger::start(3, 16);
@@ -228,6 +229,8 @@ fn twenty_backups_under_load_each_restore_the_exact_total() {
     {
         let (target, _nodes) = Ledger::start(count, partitions);
         run("restore", file, target.http[0]);
+        // At once, so that the couriers are at work on what it replaces.
+        run("restore --replace-app entities", file, target.http[0]);
         assert!(target.audit()["planned"] > 0);
     }
 }

@@ -27,6 +27,8 @@ pub(crate) type Mock = dyn Fn(&mut Stream, EffectId, &[u8]) -> Outcome + Sync;
 #[derive(Default)]
 pub struct Couriers {
     services: Services<Courier>,
+    /// The start of each node that its courier belongs to.
+    started: BTreeMap<NodeIndex, u32>,
     /// The effects that run on each node, with the time of their end.
     running: BTreeMap<NodeIndex, Vec<(Instant, Bytes, Outcome)>>,
     armed: BTreeMap<NodeIndex, Option<Time>>,
@@ -56,6 +58,7 @@ impl Couriers {
         release: &Release<'_>,
     ) -> &Courier {
         if self.services.start(world, node, |start| Courier::new(release.app, start, SETTINGS)) {
+            self.started.insert(node, world.starts(node));
             self.running.remove(&node);
             self.armed.remove(&node);
             self.upgraded.extend(release.is_newest.then_some(node));
@@ -105,6 +108,12 @@ impl Couriers {
             true => self.check_upgrade(world),
             false => Ok(()),
         }
+    }
+
+    /// Whether no courier has work in memory. It may have some that another has done, until it asks.
+    pub(crate) fn are_idle(&self, world: &World) -> bool {
+        let has_started = |node: &NodeIndex| self.started.get(node) == Some(&world.starts(*node));
+        world.up().filter(has_started).all(|node| self.services[node].service.is_idle())
     }
 
     /// While faults last, an attempt may fail before or after its work, and may outlast its lease.

@@ -10,6 +10,7 @@ use peer_ring_sim_core::world::time::Time;
 use peer_ring_sim_core::world::{NodeIndex, World};
 
 use crate::at_rest::{self, Records};
+use crate::couriers::Couriers;
 
 const STEP: Duration = Duration::from_millis(250);
 /// Longer than a courier may take to find work that nobody has announced, and to retry it.
@@ -59,9 +60,9 @@ impl Settling {
         &mut self,
         world: &mut World,
         has_two_releases: bool,
-        holds_timers: bool,
+        couriers: &Couriers,
     ) -> Result<Step, Violation> {
-        let now = world.now().at;
+        let (now, holds_timers) = (world.now().at, couriers.holds_timers);
         let (began, since) = (*self.began.get_or_insert(now), *self.since.get_or_insert(now));
         let mut work = Vec::from_iter(at_rest::records(world).iter().filter_map(Work::of));
         work.retain(|it| !(it.is_timer && holds_timers));
@@ -69,7 +70,9 @@ impl Settling {
         if now.since(since) > DRAINED_WITHIN
             && (holds_timers || work.iter().any(|it| it.due <= world.earliest_wall(since)))
         {
-            let what = work.first().map_or("the upgrade does not end", |it| &it.what);
+            let what = work
+                .first()
+                .map_or("the couriers or the upgrade do not come to an end", |it| &it.what);
             return Err(Violation::of_liveness(
                 "drained",
                 format!("{DRAINED_WITHIN:?} after all faults: {what}"),
@@ -98,7 +101,11 @@ impl Settling {
         // A batch may be undecided just now.
         let was_empty = std::mem::replace(&mut self.was_empty, work.is_empty());
         let Some(first) = work.first() else {
-            return Ok(if was_empty { Step::Done } else { Step::Wait(STEP) });
+            return Ok(if was_empty && couriers.are_idle(world) {
+                Step::Done
+            } else {
+                Step::Wait(STEP)
+            });
         };
         let wall = world.up().map(|node| world.clock(node).wall).min().unwrap_or_default();
         if first.due <= wall.after(AWAITED) {

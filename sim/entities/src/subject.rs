@@ -206,8 +206,7 @@ impl Subject for EntitySubject {
             return Ok(None);
         }
         let starts = world.nodes().map(|node| world.starts(node)).collect();
-        let step =
-            memory.settling.step(world, settings.has_two_releases, memory.couriers.holds_timers)?;
+        let step = memory.settling.step(world, settings.has_two_releases, &memory.couriers)?;
         if memory.settling.is_upgrading() && memory.starts.is_empty() {
             memory.starts = starts;
         }

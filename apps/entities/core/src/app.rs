@@ -95,6 +95,7 @@ impl App for EntityApp {
     const POSITION: Option<fn(&[u8]) -> Key> = Some(keys::position);
     const ANNOUNCED: Option<&'static [u8]> = Some(keys::ANNOUNCED);
     const HAS_QUERIES: bool = true;
+    const HAS_ONLY_CHANGES: bool = true;
 
     fn key(command: &Command) -> Key {
         command.position()

@@ -186,6 +186,12 @@ impl Courier {
         (self.tasks.backlog(self.now.tick), self.peeks.parked())
     }
 
+    /// Whether it has no work in memory.
+    #[must_use]
+    pub fn is_idle(&self) -> bool {
+        self.tasks.counts() == [0; 3]
+    }
+
     /// The number of effects that it has claimed, and not finished.
     #[must_use]
     pub fn effects_running(&self) -> usize {
@@ -237,7 +243,7 @@ impl Courier {
                     run: run.clone(),
                 },
                 Step::Chore(pair, chore) => {
-                    if let Chore::Ack { .. } = chore {
+                    if let Chore::Read { .. } | Chore::Ack { .. } = chore {
                         task.heard = Stamp::ZERO;
                     }
                     let (keys, list) = chores.entry(partition).or_default();

@@ -216,6 +216,14 @@ pub(crate) fn load<T: DeserializeOwned>(
     records.get(key).map(read).transpose()
 }
 
+/// Has the evicted values among `keys` loaded at once. Otherwise the command would start again for each.
+pub(crate) fn prefetch<K: AsRef<[u8]>>(records: &mut Records<'_>, keys: impl FnOnce() -> Vec<K>) {
+    if records.has_evicted_values() {
+        let keys = keys();
+        keys.iter().for_each(|key| records.prefetch(key.as_ref(), &keys));
+    }
+}
+
 pub(crate) fn write(value: &impl Serialize) -> Bytes {
     encode(&(FORMAT, value))
 }

@@ -403,11 +403,22 @@ impl Records<'_> {
     /// This is true in all partitions before the first record is deleted or loaded, and in each until the last is. An app
     /// whose records must agree with each other refuses its commands meanwhile.
     pub fn is_restoring(&mut self) -> bool {
+        self.restore_gate().is_some_and(|held| held.value.is_some())
+    }
+
+    /// When a restore of this app last ended in this partition. It is zero once the tombstones of that time are collected.
+    ///
+    /// What a service has read before then may not hold any more.
+    pub fn restored_at(&mut self) -> Stamp {
+        self.restore_gate().map_or(Stamp::ZERO, |held| held.freshness.version.stamp)
+    }
+
+    fn restore_gate(&mut self) -> Option<HeldRecord<'_>> {
         self.effects.has_looked.set(true);
         let gate = gate_key(self.app, *self.positions().start());
         self.effects.scratch.clear();
         self.effects.scratch.extend_from_slice(&gate);
-        self.selected().is_some_and(|held| held.value.is_some())
+        self.selected()
     }
 
     /// Whether this is a change in a namespace that is not agreed. Its scans may miss plain writes.

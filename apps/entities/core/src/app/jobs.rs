@@ -14,7 +14,7 @@ use crate::app::turn::Cause;
 use crate::cx::EffectId;
 use crate::error::EntityError;
 use crate::keys::{Address, JobKey, JobName, Pair};
-use crate::records::{Agenda, Job, Letter, PARKED, Retries, Writes, load, write};
+use crate::records::{Agenda, Job, Letter, PARKED, Retries, Writes, load, prefetch, write};
 
 /// A client's call fails if it adds to so many jobs of one entity.
 const JOBS_MAX: usize = 1_000;
@@ -125,6 +125,7 @@ impl EntityApp {
         key: JobKey,
         agreed: u16,
     ) -> Result<Reply, EntityError> {
+        prefetch(records, || vec![key.key(), key.of.agenda_key(), key.of.state_key()]);
         let Some(job) = load::<Job>(records, &key.key())? else { return Ok(Reply::Done) };
         if planted!(
             "entity-timer-fires-early",
@@ -155,6 +156,7 @@ pub(super) fn claim(
     key: JobKey,
     lease: Duration,
 ) -> Result<Reply, EntityError> {
+    prefetch(records, || vec![key.key(), key.of.agenda_key()]);
     let Some(job) = load::<Job>(records, &key.key())? else { return Ok(Reply::Done) };
     if key.when > records.wall() {
         return Ok(Reply::Early);

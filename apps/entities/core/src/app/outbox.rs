@@ -22,6 +22,11 @@
 //!    expired, by its clock or by what its table has collected.
 //!
 //! A run that is refused is read again, with the clock raised above the floor. So wrong clocks cost a round, and never a repeat.
+//!
+//! A restore sets both sides back. So nothing that a courier has read before it is acted on, nor anything so old that the
+//! partition may have forgotten a restore since.
+
+use std::time::Duration;
 
 use peer_ring_core::actor::Wall;
 use peer_ring_core::app::Records;
@@ -34,7 +39,7 @@ use crate::app::command::Reply;
 use crate::app::turn::Cause;
 use crate::error::EntityError;
 use crate::keys::{Address, Pair};
-use crate::records::{Channel, Letter, Mark, PARKED, Retries, Sent, Writes, load, write};
+use crate::records::{Channel, Letter, Mark, PARKED, Retries, Sent, Writes, load, prefetch, write};
 
 /// A tail with more than this becomes a page. So an append writes little, however long the channel is.
 const TAIL_MESSAGES_MAX: usize = 64;
@@ -44,6 +49,10 @@ const CHANNEL_MESSAGES_MAX: u32 = 10_000;
 const CHANNEL_BYTES_MAX: u64 = 16 << 20;
 /// Messages and timers may fill it so many times as much. Two entities that are full for each other can then drain.
 pub(super) const OVERFILL: u32 = 8;
+/// The default grace period of tombstones, for which a partition knows of its last restore.
+const READING_AGE_MAX_MS: u64 = 10_000;
+/// A channel that waits is read again after this, in case a clock was set.
+const WAIT_MAX: Duration = Duration::from_secs(30);
 /// A command takes on no more work after it has written or read so much.
 const COMMAND_BYTES_MAX: usize = 1 << 20;
 
@@ -60,8 +69,10 @@ pub struct Run {
 /// A step that a courier takes after a delivery.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Chore {
-    /// Drops the messages up to `upto`, notes the error of the next, and raises the clock above `floor`.
-    Ack { upto: Stamp, error: Option<(Stamp, EntityError)>, floor: Stamp },
+    /// Reads the channel, with its clock above `floor`.
+    Read { floor: Stamp },
+    /// Drops the messages up to `upto` of the run that was read `at` that clock, notes the error of the next, and reads on.
+    Ack { upto: Stamp, at: Stamp, error: Option<(Stamp, EntityError)> },
     /// The channel was empty after the message `upto`, when its clock read `at`.
     Release { upto: Stamp, at: Stamp },
     /// That release is done.
@@ -73,15 +84,15 @@ pub enum Chore {
 pub enum Next {
     Deliver(Run),
     Chore(Chore),
-    /// A reading at this time.
-    Wait(Wall),
+    /// A reading after this time. Two nodes' clocks may differ.
+    Wait(Duration),
     Parked,
     Nothing,
 }
 
 impl Chore {
     /// Only reads the next run.
-    pub const READ: Self = Self::Ack { upto: Stamp::ZERO, error: None, floor: Stamp::ZERO };
+    pub const READ: Self = Self::Read { floor: Stamp::ZERO };
 
     /// The entity in whose partition it runs.
     pub fn place<'a>(&self, pair: &'a Pair) -> &'a Address {
@@ -96,9 +107,11 @@ impl Channel {
         match page {
             _ if self.count == 0 => Next::Chore(Chore::Release { upto: self.last, at: self.clock }),
             _ if self.due == PARKED => Next::Parked,
-            _ if self.trouble.is_some() && self.due > now => Next::Wait(self.due),
+            _ if self.trouble.is_some() && self.due > now => {
+                Next::Wait(Duration::from_millis(self.due.0 - now.0).min(WAIT_MAX))
+            }
             Some(messages) => Next::Deliver(Run { read_at, messages, has_more }),
-            None if has_more => Next::Wait(now),
+            None if has_more => Next::Wait(Duration::ZERO),
             None => Next::Deliver(Run { read_at, messages: self.tail, has_more }),
         }
     }
@@ -157,7 +170,7 @@ pub(super) fn append(
     writes: &mut Writes,
 ) -> Result<(), EntityError> {
     let keys: Vec<_> = all.iter().map(|(pair, _)| pair.channel_key()).collect();
-    keys.iter().for_each(|key| records.prefetch(key, &keys));
+    prefetch(records, || keys.iter().collect());
     for (key, (pair, letters)) in keys.into_iter().zip(all) {
         let mut channel: Channel = load(records, &key)?.unwrap_or_default();
         if channel.count == 0 {
@@ -202,9 +215,11 @@ impl EntityApp {
         agreed: u16,
     ) -> Result<Reply, EntityError> {
         let key = pair.mark_key();
+        prefetch(records, || vec![key.clone(), pair.to.state_key()]);
         let mut mark = self.mark(records, &key)?;
-        if planted!("entity-floor-is-ignored", run.read_at <= mark.floor, false) {
-            return Ok(Reply::Stale { floor: mark.floor });
+        let floor = mark.floor.max(outdated(records));
+        if planted!("entity-floor-is-ignored", run.read_at <= floor, false) {
+            return Ok(Reply::Stale { floor });
         }
         let (mut ran, mut refused, mut bytes, mut error) = (0, 0, 0, None);
         let skipped = planted!("entity-mark-is-ignored", mark.last, Stamp::ZERO);
@@ -256,18 +271,27 @@ impl EntityApp {
     ) -> Vec<Option<Next>> {
         let key = |(pair, chore): &(Pair, Chore)| match chore {
             Chore::Release { .. } => pair.mark_key(),
-            Chore::Ack { .. } | Chore::Close { .. } => pair.channel_key(),
+            Chore::Read { .. } | Chore::Ack { .. } | Chore::Close { .. } => pair.channel_key(),
         };
         let (keys, mut bytes) = (Vec::from_iter(chores.iter().map(key)), 0);
-        keys.iter().for_each(|key| records.prefetch(key, &keys));
+        prefetch(records, || keys.iter().collect());
+        let outdated = outdated(records);
         let each = |((pair, chore), key): ((Pair, Chore), Vec<u8>)| {
             let is_here = records.positions().contains(&crate::keys::position(&key).position());
             if !is_here || bytes >= COMMAND_BYTES_MAX {
                 return None;
             }
             let next = match chore {
-                Chore::Ack { upto, error, floor } => {
-                    acknowledge(records, &pair, &key, (upto, error), floor)
+                Chore::Ack { at, .. } | Chore::Release { at, .. } | Chore::Close { at, .. }
+                    if at <= outdated =>
+                {
+                    Ok(Next::Chore(Chore::Read { floor: outdated }))
+                }
+                Chore::Read { floor } => {
+                    acknowledge(records, &pair, &key, (Stamp::ZERO, None), floor.max(outdated))
+                }
+                Chore::Ack { upto, error, .. } => {
+                    acknowledge(records, &pair, &key, (upto, error), Stamp::ZERO)
                 }
                 Chore::Release { upto, at } => self.release(records, &key, upto, at),
                 Chore::Close { upto, at } => close(records, &key, upto, at),
@@ -276,7 +300,7 @@ impl EntityApp {
                 bytes += run.messages.iter().map(|it| it.1.arguments.len()).sum::<usize>();
             }
             // A later release may be able to read it.
-            Some(next.unwrap_or_else(|_| Next::Wait(records.wall().after(self.marks_for))))
+            Some(next.unwrap_or_else(|_| Next::Wait(WAIT_MAX)))
         };
         chores.into_iter().zip(keys).map(each).collect()
     }
@@ -295,6 +319,11 @@ impl EntityApp {
         }
         Ok(Next::Chore(Chore::Close { upto, at }))
     }
+}
+
+/// The latest reading that this partition does not act on.
+fn outdated(records: &mut Records<'_>) -> Stamp {
+    records.restored_at().max(Stamp::at(Wall(records.wall().0.saturating_sub(READING_AGE_MAX_MS))))
 }
 
 fn acknowledge(
@@ -317,7 +346,7 @@ fn acknowledge(
         );
         has_changed = true;
     }
-    if first.is_some() && channel.clock <= floor {
+    if channel.clock <= floor {
         channel.tick(records, floor);
         has_changed = true;
     }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::error::EntityError;
 use crate::keys::{CHANNELS, EFFECTS, TIMERS, jobs_from, time_of};
-use crate::records::{Channel, PARKED, load};
+use crate::records::{Channel, PARKED, load, prefetch};
 
 /// The most keys of each kind in one reply.
 const KEYS_MAX: usize = 512;
@@ -48,8 +48,8 @@ impl Peek {
         let from = self.after.as_deref().map_or(Bound::Included(CHANNELS), Bound::Excluded);
         let channels = keys(records, from, CHANNELS, KEYS_MAX, |_| true);
         found.after = channels.last().filter(|_| channels.len() == KEYS_MAX).cloned();
+        prefetch(records, || channels.iter().collect());
         for key in &channels {
-            records.prefetch(key, &channels);
             match load::<Channel>(records, key).ok().flatten().map(|it| it.due) {
                 Some(PARKED) => found.parked += 1,
                 Some(due) if due <= self.until => found.due.push(key.clone()),

@@ -18,7 +18,7 @@ use crate::cx::{Order, Turn};
 use crate::entity::Ran;
 use crate::error::EntityError;
 use crate::keys::{Address, JobName, Pair};
-use crate::records::{Letter, Receipt, StateRecord, Writes, load, write};
+use crate::records::{Letter, Receipt, StateRecord, Writes, load, prefetch, write};
 
 const STATE_BYTES_MAX: usize = 1 << 20;
 const REPLY_BYTES_MAX: usize = 1 << 20;
@@ -64,6 +64,7 @@ impl EntityApp {
         };
         EntityError::check_name("a request id", request_id, REQUEST_ID_BYTES_MAX)?;
         let key = to.receipt_key(request_id);
+        prefetch(records, || vec![key.clone(), to.state_key()]);
         let digest = xxh3_64_with_seed(&letter.arguments, xxh3_64(letter.name.as_bytes()));
         match planted!("entity-receipt-is-ignored", load::<Receipt>(records, &key)?, None) {
             Some(receipt) if receipt.digest == digest => return Ok(receipt.reply),

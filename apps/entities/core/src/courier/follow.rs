@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use peer_ring_core::actor::{Instant, Outbox, Wall};
+use peer_ring_core::actor::{Instant, Outbox};
 use peer_ring_core::hlc::Stamp;
 use peer_ring_core::id::PartitionId;
 use peer_ring_core::service::{Out, OutOf};
@@ -72,16 +72,22 @@ impl Courier {
         let Some(task) = self.tasks.get(key) else { return };
         let (Step::Deliver(pair, _) | Step::Chore(pair, _)) = &task.step else { return };
         let (pair, now) = (pair.clone(), self.now.tick);
+        let was_read = matches!(task.step, Step::Chore(_, Chore::Read { .. }));
         task.failures = 0;
         let (step, at) = match next {
+            // In a long queue, it would be outdated again before its turn.
+            Next::Deliver(run) if was_read && task.is_under_way() => {
+                (Step::Deliver(pair, run), Instant(0))
+            }
             Next::Deliver(run) => (Step::Deliver(pair, run), now),
+            Next::Chore(chore @ Chore::Read { .. }) => (Step::Chore(pair, chore), now),
             Next::Chore(chore) => {
                 let every = if let Chore::Ack { .. } = chore { ACK_EVERY } else { RELEASE_EVERY };
                 let step = Step::Chore(pair, chore);
                 let at = self.next_multiple(every, self.peeks.partitions.of(step.position()));
                 (step, at)
             }
-            Next::Wait(due) => (Step::Chore(pair, Chore::READ), self.instant_of(due)),
+            Next::Wait(pause) => (Step::Chore(pair, Chore::READ), now + pause),
             Next::Parked => return self.leave_to_peeks(key),
             Next::Nothing => return self.tasks.remove(key),
         };
@@ -138,15 +144,14 @@ impl Courier {
                 Some(Next::Nothing),
                 Step::Chore(_, Chore::Ack { upto, .. } | Chore::Close { upto, .. }),
             ) => *upto,
+            (Some(Next::Nothing), _) => Stamp::ZERO,
             _ => Stamp::LIMIT,
         };
         match next {
             None => self.try_again(key),
             // A message was announced after the chore had run.
-            Some(_) if task.heard > upto => self.go_on(key, Next::Wait(Wall(0))),
-            Some(Next::Wait(due))
-                if due > self.now.wall.after(RETRY_MAX) && self.tasks.is_crowded(key) =>
-            {
+            Some(_) if task.heard > upto => self.go_on(key, Next::Wait(Duration::ZERO)),
+            Some(Next::Wait(pause)) if pause > RETRY_MAX && self.tasks.is_crowded(key) => {
                 self.leave_to_peeks(key)
             }
             Some(next) => self.go_on(key, next),
@@ -156,7 +161,7 @@ impl Courier {
     fn end_step(&mut self, key: &Bytes, reply: Reply, out: &mut Outbox<OutOf<Self>>) {
         let Some(task) = self.tasks.get(key) else { return };
         let mut say = |event| out.push(Out::Event(event));
-        let (chore, is_urgent) = match (&task.step, reply) {
+        let (chore, at) = match (&task.step, reply) {
             (Step::Deliver(pair, run), Reply::Delivered { upto, ran, refused, error }) => {
                 self.counts.messages += u64::from(ran);
                 self.counts.refused += u64::from(refused);
@@ -172,12 +177,15 @@ impl Courier {
                 }
                 // The mark may be of a channel that was lost together with a majority.
                 let last = run.messages.last().map_or(Stamp::ZERO, |it| it.0);
-                let is_urgent = upto < last || run.has_more || task.heard > last;
-                (Chore::Ack { upto: upto.min(last), error, floor: Stamp::ZERO }, is_urgent)
+                let at = match () {
+                    // The last acknowledgement has waited too long, or was lost.
+                    () if ran == 0 && error.is_none() => Some(Instant(0)),
+                    () if upto < last || run.has_more || task.heard > last => Some(self.now.tick),
+                    () => None,
+                };
+                (Chore::Ack { upto: upto.min(last), at: run.read_at, error }, at)
             }
-            (Step::Deliver(..), Reply::Stale { floor }) => {
-                (Chore::Ack { upto: Stamp::ZERO, error: None, floor }, true)
-            }
+            (Step::Deliver(..), Reply::Stale { floor }) => (Chore::Read { floor }, None),
             (Step::Start(job), Reply::Claimed(letter)) => {
                 let JobName::Effect(id) = job.name else {
                     unreachable!("only effects are claimed")
@@ -227,8 +235,6 @@ impl Courier {
             (Step::Deliver(..) | Step::Chore(..), _) => return self.try_again(key),
         };
         self.go_on(key, Next::Chore(chore));
-        if is_urgent {
-            self.tasks.plan(key, self.now.tick);
-        }
+        at.into_iter().for_each(|at| self.tasks.plan(key, at));
     }
 }

@@ -91,7 +91,7 @@ impl Courier {
         match self.tasks.get(key).map(|task| (&task.step, task.failures)) {
             None => self.take_on(key, Step::Chore(pair, Chore::READ), partition),
             // The next run follows the acknowledgement of the last.
-            Some((Step::Chore(_, Chore::Ack { upto, .. }), 0)) if *upto != Stamp::ZERO => {
+            Some((Step::Chore(_, Chore::Ack { .. }), 0)) => {
                 return self.tasks.plan(key, self.now.tick);
             }
             Some((Step::Chore(_, Chore::Release { .. } | Chore::Close { .. }), _)) => {}
@@ -106,7 +106,7 @@ impl Courier {
         }
         self.tasks.get(key).into_iter().for_each(|task| task.count = count);
         match channel.next(self.now.wall, None) {
-            Next::Deliver(_) if !is_kept => self.go_on(key, Next::Wait(Wall(0))),
+            Next::Deliver(_) if !is_kept => self.go_on(key, Next::Wait(Duration::ZERO)),
             next => self.go_on(key, next),
         }
     }

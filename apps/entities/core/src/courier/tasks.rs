@@ -144,6 +144,8 @@ impl Tasks {
     pub fn backlog(&self, now: Instant) -> u64 {
         let of = |task: &Task| match &task.step {
             Step::Chore(_, Chore::Release { .. } | Chore::Close { .. }) => 0,
+            // What it has delivered is known only when that is acknowledged.
+            Step::Chore(_, Chore::Ack { .. }) => task.count.saturating_sub(1).into(),
             Step::Deliver(..) | Step::Chore(..) => task.count.max(1).into(),
             Step::Start(_) | Step::Finish(..) => u64::from(task.place.is_none_or(|it| it.0 <= now)),
         };
