@@ -20,10 +20,10 @@ use crate::harness::cluster::Cluster;
 use crate::harness::growing::Growing;
 
 /// A backup file, alone in its folder.
-struct Backup(TempDir);
+pub struct Backup(TempDir);
 
 impl Backup {
-    fn new() -> Self {
+    pub fn new() -> Self {
         Self(tempfile::tempdir().unwrap())
     }
 
@@ -39,7 +39,7 @@ impl Backup {
         backup
     }
 
-    fn path(&self) -> PathBuf {
+    pub fn path(&self) -> PathBuf {
         self.0.path().join("test.backup")
     }
 
@@ -56,7 +56,7 @@ impl Backup {
         entries
     }
 
-    fn start(&self, command: &str, node: SocketAddr) -> Process {
+    pub fn start(&self, command: &str, node: SocketAddr) -> Process {
         let (path, node) = (self.path(), node.to_string());
         let words = command.split(' ').chain([path.to_str().unwrap(), "--address", &node]);
         binary::start(&words.collect::<Vec<_>>(), &[])
@@ -64,7 +64,7 @@ impl Backup {
 
     /// Runs a command on the file, and checks its exit code and a part of its output.
     #[track_caller]
-    fn expect(&self, command: &str, node: SocketAddr, code: i32, output: &str) {
+    pub fn expect(&self, command: &str, node: SocketAddr, code: i32, output: &str) {
         let (exit, said) = self.start(command, node).ended(2 * PATIENCE);
         assert!(exit == Some(code) && said.contains(output), "{exit:?}: {said}");
     }
@@ -78,7 +78,7 @@ fn numbered(count: u32) -> Vec<Entry> {
     (0..count).map(|number| entry(format!("k{number:05}"), number.to_string())).collect()
 }
 
-fn cluster_of(nodes: usize, settings: &str) -> Growing {
+pub fn cluster_of(nodes: usize, settings: &str) -> Growing {
     let mut cluster = Growing::new(settings);
     (0..nodes).for_each(|at| cluster.launch(at));
     cluster.wait_replicated();

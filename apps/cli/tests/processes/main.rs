@@ -36,4 +36,5 @@ mod settings;
 mod sidecar;
 #[cfg(feature = "sim")]
 mod sim;
+mod snapshots;
 mod storage;

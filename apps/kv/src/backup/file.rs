@@ -324,6 +324,8 @@ mod tests {
 
     /// Written by `peer-ring backup` in format 1. Every later release must read it.
     const GOLDEN: &[u8] = include_bytes!("../../tests/golden/v1.backup");
+    /// The same in format 2.
+    const GOLDEN_2: &[u8] = include_bytes!("../../tests/golden/v2.backup");
 
     fn read(file: &[u8]) -> Result<Vec<BackupBlock>, FileError> {
         let (_, mut reader) = BackupReader::open(file)?;
@@ -350,18 +352,44 @@ mod tests {
     }
 
     #[test]
+    fn the_golden_file_with_a_snapshot_is_read() {
+        let (_, mut reader) = BackupReader::open(GOLDEN_2).unwrap();
+        let Manifest { partitions, apps, namespaces } = reader.manifest().unwrap().clone();
+        assert_eq!(
+            (partitions, &apps[..], namespaces[1].ttl_ms),
+            (2, &["limiter".into()][..], Some(3_600_000))
+        );
+        let blocks: Vec<_> = std::iter::from_fn(|| reader.any_block().unwrap()).collect();
+        assert!(blocks.iter().any(|it| matches!(it, AnyBlock::App(it) if it.app == "limiter")));
+        let entries: Vec<_> =
+            read(GOLDEN_2).unwrap().into_iter().flat_map(|it| it.entries).collect();
+        let until = Entry {
+            key: "until".into(),
+            value: "2100".into(),
+            expires: Some(Expiry(4_102_444_800_000)),
+        };
+        assert!(
+            entries.len() == 2 && entries.contains(&until) && entries.iter().any(Entry::is_chunk)
+        );
+    }
+
+    #[test]
     fn a_file_that_is_cut_anywhere_is_incomplete() {
-        for end in MAGIC.len()..GOLDEN.len() {
-            assert!(matches!(read(&GOLDEN[..end]), Err(FileError::Incomplete)), "{end}");
+        for file in [GOLDEN, GOLDEN_2] {
+            for end in MAGIC.len()..file.len() {
+                assert!(matches!(read(&file[..end]), Err(FileError::Incomplete)), "{end}");
+            }
         }
     }
 
     #[test]
     fn every_flipped_bit_is_detected() {
-        for bit in 0..8 * GOLDEN.len() {
-            let mut file = GOLDEN.to_vec();
-            file[bit / 8] ^= 1 << (bit % 8);
-            assert!(read(&file).is_err(), "{bit}");
+        for golden in [GOLDEN, GOLDEN_2] {
+            for bit in 0..8 * golden.len() {
+                let mut file = golden.to_vec();
+                file[bit / 8] ^= 1 << (bit % 8);
+                assert!(read(&file).is_err(), "{bit}");
+            }
         }
     }
 
