@@ -102,19 +102,10 @@ async fn run(options: &BackupArgs) -> Result<Exit, CommandFailure> {
     let draft = DraftFile::new(file, *overwrite)?;
     let settings = remote.settings_if_any().await?;
     let apps = choose_apps(options, settings.is_some()).await?;
-    let namespaces = match &settings {
-        // The list also has the namespaces that stand for other apps.
-        Some(store) => {
-            let all = remote.definitions().await?.into_iter();
-            Some(Vec::from_iter(all.filter(|it| store.namespaces.contains(&it.name))))
-        }
-        None => None,
-    };
-    let doubt =
-        await_hints(remote, namespaces.as_deref().unwrap_or_default(), skip_namespace).await?;
-    let (namespaces, hold_ms) = (namespaces.as_deref(), FIRST_HOLD_MS);
-    let attempt =
-        Attempt { options, draft: &draft, namespaces, apps, hold_ms, is_refreshed: false };
+    let has_store = settings.is_some();
+    let doubt = if has_store { await_hints(remote, skip_namespace).await? } else { None };
+    let hold_ms = FIRST_HOLD_MS;
+    let attempt = Attempt { options, draft: &draft, has_store, apps, hold_ms, is_refreshed: false };
     let Written { counts, partitions } = insist(attempt).await?;
     // The earlier backup may have the only whole copy of a damaged key.
     let mut beside = file.clone();
@@ -189,9 +180,9 @@ async fn choose_apps(
 /// Waits until no sloppy namespace has hints. If that takes too long, it returns one, and the cause.
 async fn await_hints(
     remote: &RemoteNode,
-    namespaces: &[NamespaceReport],
     skipped: &[String],
 ) -> Result<Option<(String, CommandFailure)>, CommandFailure> {
+    let namespaces = remote.definitions().await?;
     let members = remote.ring().await?.members.len();
     // Only a member that is no owner takes hints.
     let is_hinted =
@@ -211,7 +202,7 @@ async fn insist(mut attempt: Attempt<'_>) -> Result<Written, CommandFailure> {
             Err(failure) => failure,
         };
         match code_of(&failure) {
-            Some("older_node") if attempt.namespaces.is_some() => {
+            Some("older_node") if attempt.has_store => {
                 announce_fallback();
                 attempt.apps = None;
                 continue;

@@ -25,8 +25,7 @@ use crate::exit::CommandFailure;
 pub struct Attempt<'a> {
     pub options: &'a BackupArgs,
     pub draft: &'a DraftFile<'a>,
-    /// `None` for a server without the store.
-    pub namespaces: Option<&'a [NamespaceReport]>,
+    pub has_store: bool,
     /// The other apps to copy; `None` for a backup without a snapshot.
     pub apps: Option<Vec<String>>,
     pub hold_ms: u32,
@@ -53,7 +52,7 @@ impl<'a> Attempt<'a> {
             Some(apps) => self.copy_snapshot(&header, (&ring, &partitions), apps).await?,
             None => (Output::new(self.draft, &header, None)?, BTreeMap::new()),
         };
-        if self.namespaces.is_some() {
+        if self.has_store {
             self.copy_others(&partitions, &agreed, &output).await?;
         }
         let after = remote.ring().await?;
@@ -78,12 +77,10 @@ impl<'a> Attempt<'a> {
         apps: Vec<String>,
     ) -> Result<(Output<'a>, BTreeMap<String, u8>), CommandFailure> {
         let BackupArgs { skip_namespace: skipped, remote, .. } = self.options;
-        let agreed = self.agreed().await?;
+        let (namespaces, agreed) = self.namespaces().await?;
         let among = u32::try_from(ring.owners.len())?;
         let partitions =
             partitions.iter().map(|it| u16::try_from(*it)).collect::<Result<_, _>>()?;
-        let kept = |it: &&NamespaceReport| !it.is_dropped && !skipped.contains(&it.name);
-        let namespaces = self.namespaces.unwrap_or_default().iter().filter(kept).cloned().collect();
         let manifest = Manifest { partitions: among, apps: apps.clone(), namespaces };
         let output = Output::new(self.draft, header, Some(&manifest))?;
         let namespaces = agreed.keys().cloned().collect();
@@ -95,7 +92,7 @@ impl<'a> Attempt<'a> {
             self.is_refreshed = true;
         }
         reader.copy(&output).await?;
-        let now = self.agreed().await?;
+        let (_, now) = self.namespaces().await?;
         if agreed.iter().any(|(name, n)| now.get(name) != Some(n)) {
             let message = "a namespace has been altered or dropped".to_owned();
             return Err(Rejected { code: BEGIN_AGAIN.to_owned(), message }.into());
@@ -103,15 +100,22 @@ impl<'a> Attempt<'a> {
         Ok((output, agreed))
     }
 
-    /// The store's agreed namespaces that are wanted, with their registers.
-    async fn agreed(&self) -> Result<BTreeMap<String, u8>, CommandFailure> {
-        let Some(namespaces) = self.namespaces else { return Ok(BTreeMap::new()) };
-        let mut agreed = self.options.remote.contents().await?.agreed;
-        agreed.retain(|name, _| {
-            !self.options.skip_namespace.contains(name)
-                && namespaces.iter().any(|it| it.name == *name && !it.is_dropped)
+    /// The store's namespaces that are wanted, and the registers of those that are agreed.
+    async fn namespaces(
+        &self,
+    ) -> Result<(Vec<NamespaceReport>, BTreeMap<String, u8>), CommandFailure> {
+        let BackupArgs { skip_namespace: skipped, remote, .. } = self.options;
+        if !self.has_store {
+            return Ok(Default::default());
+        }
+        let (store, mut all) = (remote.settings().await?, remote.definitions().await?);
+        // The list also has the namespaces that stand for other apps.
+        all.retain(|it| {
+            store.namespaces.contains(&it.name) && !it.is_dropped && !skipped.contains(&it.name)
         });
-        Ok(agreed)
+        let mut agreed = remote.contents().await?.agreed;
+        agreed.retain(|name, _| all.iter().any(|it| it.name == *name));
+        Ok((all, agreed))
     }
 
     /// Reads the namespaces that are not `copied` key by key, several partitions at a time.

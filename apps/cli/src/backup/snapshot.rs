@@ -9,9 +9,10 @@ use futures::stream::{self, TryStreamExt};
 use peer_ring::backup::{RawPage, Scope, Snapshot};
 use peer_ring_core::app::{decode, encode};
 use peer_ring_core::backup::{IDLE_MAX, unpack};
-use peer_ring_kv::backup::file::AppBlock;
+use peer_ring_kv::backup::file::{AppBlock, BackupBlock};
 use peer_ring_kv::backup::{SnapshotPage, SnapshotQuery};
 
+use super::is_among;
 use super::output::Output;
 use super::progress::BackupProgress;
 use super::remote::{REQUESTS_MAX, RemoteNode, json};
@@ -94,7 +95,12 @@ impl SnapshotReader<'_> {
                 let query = encode(&SnapshotQuery { skipped: self.skipped.to_vec(), from });
                 let page =
                     self.remote.ask("POST", &path, &query, |it| SnapshotPage::decode(&it)).await?;
-                page.blocks.into_iter().try_for_each(|block| to.keys(block, progress))?;
+                // A namespace that has become agreed meanwhile is read with the others.
+                let is_wanted = |it: &BackupBlock| is_among(&it.namespace, &self.scope.namespaces);
+                page.blocks
+                    .into_iter()
+                    .filter(is_wanted)
+                    .try_for_each(|block| to.keys(block, progress))?;
                 next = page.next;
             }
         }
