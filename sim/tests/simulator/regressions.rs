@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::Path;
 
+use peer_ring_sim::entities::bank;
 use peer_ring_sim::limiter::Limits;
 use peer_ring_sim::pubsub::Hubs;
 use peer_ring_sim::queue::Queues;
@@ -36,6 +37,11 @@ fn so_do_those_of_the_limiter() {
 #[test]
 fn so_do_those_of_topics_and_watches() {
     replay(&Hubs, "pubsub/regressions");
+}
+
+#[test]
+fn so_do_those_of_entities() {
+    replay(&bank::subject(), "entities/regressions");
 }
 
 fn replay<S: Subject>(subject: &S, folder: &str) {

@@ -13,6 +13,7 @@ use crate::refusal::Refusal;
 use crate::replica::execute::Run;
 use crate::replica::page::Page;
 use crate::replica::{BUFFERED_RECORDS_MAX, NotDone, Origin, Out, ReplicaStore};
+use crate::table::CacheMiss;
 use crate::table::page_size::{PAGE_BYTES_MAX, PAGE_RECORDS_MAX, bytes_in};
 
 /// Why a command is not part of a batch.
@@ -85,7 +86,9 @@ impl ReplicaStore {
                 }
                 Err(Skipped::Early) => Ran::Early,
                 Err(Skipped::NotDone(NotDone::Refused(refusal))) => Ran::Refused(refusal),
-                Err(Skipped::NotDone(miss)) if computed.results.is_empty() => return Err(miss),
+                Err(Skipped::NotDone(NotDone::Missed(miss))) if computed.results.is_empty() => {
+                    return Err(self.read_ahead(now, &job.commands[1..], version, miss).into());
+                }
                 Err(Skipped::NotFirst | Skipped::NotDone(NotDone::Missed(_))) => break,
             };
             computed.results.push(result);
@@ -103,6 +106,39 @@ impl ReplicaStore {
         self.acceptor.registers.entry(n).computed = lowest.map(|lowest| (slot, lowest));
         computed.splices = self.splices(job.splicing, &computed.writes);
         Ok(computed)
+    }
+
+    /// Adds to `miss` what the later `commands` of its job lack, up to a page. Otherwise each would take a load and a
+    /// batch of its own. They run on trial, and nothing of that is kept.
+    #[cold]
+    fn read_ahead(
+        &mut self,
+        now: Now,
+        commands: &[Command],
+        version: Version,
+        CacheMiss(mut keys): CacheMiss,
+    ) -> CacheMiss {
+        let (grant, mut bytes) = (Grant::ExecuteAndReplicate(version), 0);
+        for Command { app, bytes: command, .. } in commands {
+            if *app == backup::APP || bytes >= PAGE_BYTES_MAX || keys.len() >= PAGE_RECORDS_MAX {
+                break;
+            }
+            let run =
+                Run { app: *app, command, grant, wants_seen: false, is_change: true, pending: &[] };
+            let outcome = self.run(now, run, &mut Outbox::default());
+            let Err(NotDone::Missed(CacheMiss(more))) = outcome else {
+                bytes += bytes_in(&self.effects.writes) as usize;
+                self.apps.renew(*app, &self.spare_apps);
+                continue;
+            };
+            for key in more {
+                if !keys.contains(&key) {
+                    bytes += self.table.get(&key).map_or(0, |it| it.value_bytes());
+                    keys.push(key);
+                }
+            }
+        }
+        CacheMiss(keys)
     }
 
     /// The splices for `writes`. Where values are evicted, an acceptor would often have to read the base from its disk.

@@ -18,7 +18,7 @@ impl World {
         self.compute_all(keys.iter().map(command).collect())
     }
 
-    fn compute_all(&mut self, commands: Vec<Command>) -> Computed {
+    fn begin_job(&mut self, commands: Vec<Command>) -> Option<Out> {
         let job = Job {
             previous: slot(1),
             version: Version { epoch: self.since(), ..version(60) },
@@ -27,7 +27,11 @@ impl World {
             is_after_failure: false,
             splicing: crate::change::Splicing::Never,
         };
-        match self.tell(In::Task { id: ID, n: 3, task: Task::Compute(job) }).pop() {
+        self.tell(In::Task { id: ID, n: 3, task: Task::Compute(job) }).pop()
+    }
+
+    fn compute_all(&mut self, commands: Vec<Command>) -> Computed {
+        match self.begin_job(commands) {
             Some(Out::TaskDone { result: Ok(result), .. }) => match *result {
                 TaskResult::Computed(computed) => computed,
                 other => panic!("{other:?}"),
@@ -483,4 +487,25 @@ fn a_change_that_relies_on_an_expiry_names_the_record_in_its_check() {
             world.compute_all(vec![Command { app, bytes, is_mixed: false, is_plain: false }]);
         assert_eq!(computed.check.reads, [(last.key.clone(), last.record.freshness)]);
     }
+}
+
+#[test]
+fn one_load_brings_what_all_commands_of_a_job_lack() {
+    let (mut world, stored) = (World::agreed(), ["x", "y", "z"].map(|key| entry(key, 2, 5)));
+    world.apply(stored.to_vec());
+    // The first round may spare them.
+    for _ in 0..2 {
+        world.store.evict(u64::MAX, &|_| false);
+    }
+    let commands = Vec::from(["x", "new", "z", "x"].map(|key| {
+        let (app, bytes) = (AppId::of(sample::APP), encode(&Note::Add(key.into(), 1)));
+        Command { app, bytes, is_mixed: false, is_plain: false }
+    }));
+    let Some(Out::CacheMiss(_, miss)) = world.begin_job(commands.clone()) else {
+        panic!("nothing is missed")
+    };
+    assert_eq!(miss.0, [&stored[0], &stored[2]].map(|it| it.key.clone()));
+    [&stored[0], &stored[2]].iter().for_each(|it| world.store.reload(&it.key, it.record.view()));
+    let computed = world.compute_all(commands);
+    assert_eq!((computed.results.len(), computed.writes.len()), (4, 3));
 }
