@@ -11,7 +11,6 @@ mod coverage;
 mod drop;
 mod forks;
 mod front;
-mod losses;
 mod model;
 mod search;
 mod settings;
@@ -32,12 +31,11 @@ use peer_ring_limiter::Budgets;
 use peer_ring_proto::hello::Protocols;
 use peer_ring_sim_core::check::Violation;
 use peer_ring_sim_core::faults::Alteration;
-use peer_ring_sim_core::plan::{Plan, Planned};
+use peer_ring_sim_core::plan::{Plan, Planned, losses};
 use peer_ring_sim_core::story::{Claims, Words};
 use peer_ring_sim_core::subject::dialogue::Dialogue;
 use peer_ring_sim_core::subject::journal::{Entry, Outcome};
 use peer_ring_sim_core::subject::{Asking, Caller, EntryOf, JournalOf, Sizes, Subject};
-use peer_ring_sim_core::world::cluster::Cluster;
 use peer_ring_sim_core::world::random::Chance;
 use peer_ring_sim_core::world::reshape::Alterer;
 use peer_ring_sim_core::world::time::Time;
@@ -134,7 +132,7 @@ impl Subject for Product {
         plan.calls.retain(|it| !it.call.is_drop() || it.at < plan.heal);
         // A purge that fails at some owners is no acknowledged write, so nothing else would make them equal.
         if plan.calls.iter().any(|it| it.call.is_drop()) {
-            turn_exchange_on(&mut plan.cluster);
+            losses::turn_exchange_on(&mut plan.cluster);
         }
         if plan.settings.has_losses {
             losses::add(plan, stream);
@@ -319,13 +317,6 @@ impl Words for Product {
                 "the pages of a collection or a queue make one tree, and its counts are right",
             ),
         ]
-    }
-}
-
-fn turn_exchange_on(Cluster { transfers, .. }: &mut Cluster) {
-    if transfers.exchange_every.is_zero() {
-        transfers.exchange_every = Duration::from_secs(5);
-        transfers.tombstone_grace = Duration::from_millis(200);
     }
 }
 

@@ -14,6 +14,7 @@ mod faults;
 mod founding;
 mod gone;
 mod lasting;
+pub mod losses;
 mod reshaping;
 
 pub use faults::Swarm;

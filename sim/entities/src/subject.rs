@@ -10,8 +10,10 @@ use peer_ring_core::coordinator::Ask;
 use peer_ring_core::id::AppId;
 use peer_ring_entities::internal::{Address, Command, Coverage, Reply, Stored, describe};
 use peer_ring_entities::{AnyCall, Entities, EntityApp, EntityError};
+use peer_ring_proto::hello::Protocols;
 use peer_ring_sim_core::Stream;
 use peer_ring_sim_core::check::Violation;
+use peer_ring_sim_core::plan::{Plan, losses};
 use peer_ring_sim_core::story::words::{Claims, Words, plain};
 use peer_ring_sim_core::subject::{Asking, Caller, JournalOf, Sizes, Subject, ask};
 use peer_ring_sim_core::world::{NodeIndex, ServiceEvent, World};
@@ -146,13 +148,21 @@ impl Subject for EntitySubject {
         };
         let has_two_releases =
             self.former.is_some() && (self.sizes.is_some() || stream.below(2) == 0);
-        let allows_losses = self.sizes.is_none() && stream.below(5) == 0;
+        let allows_losses = self.sizes.is_none() && stream.below(8) == 0;
         (self.sizes.unwrap_or(drawn), Settings { has_two_releases, allows_losses })
     }
 
     fn caller<'a>(&'a self, _: &'a Settings, _: &mut Stream) -> Caller<'a, Self::Call> {
         let workload = self.workload.as_ref().expect("a simulation that runs has a workload");
         Box::new(move |stream| (workload(stream), 0))
+    }
+
+    fn adapt(&self, plan: &mut Plan<Self>, stream: &mut Stream) {
+        if plan.settings.allows_losses {
+            // Only a finalized ring tells of a lost majority.
+            plan.cluster.wire.fill(Protocols::WITH_LEVEL);
+            losses::add(plan, stream);
+        }
     }
 
     fn holders(&self, _: &Settings, replicas: u8) -> u8 {

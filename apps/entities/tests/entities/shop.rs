@@ -7,6 +7,7 @@ use peer_ring_entities::prelude::*;
 use peer_ring_entities::{EffectError, EntityServer};
 use peer_ring_server::RunningServer;
 use peer_ring_testkit::http::{Answer, Client};
+use peer_ring_testkit::ports::free_address;
 use peer_ring_testkit::{PATIENCE, until};
 use serde_json::Value;
 use tokio::runtime::Runtime;
@@ -102,11 +103,14 @@ impl Shop {
     }
 
     pub fn configure(server: Server, more: &[(&str, &str)]) -> Server {
+        let peers = free_address().to_string();
+        let members = format!("[{{name: n1, address: '{peers}'}}]");
         let usual = [
             ("PEER_RING_NODE_NAME", "n1"),
             ("PEER_RING_NODE_THREADS", "1"),
             ("PEER_RING_RING_PARTITIONS", "4"),
-            ("PEER_RING_LISTEN_PEERS", "127.0.0.1:0"),
+            ("PEER_RING_LISTEN_PEERS", &peers),
+            ("PEER_RING_DISCOVERY_STATIC_MEMBERS", &members),
             ("PEER_RING_LISTEN_HTTP", "127.0.0.1:0"),
         ];
         server.variables(&[&usual, more].concat())

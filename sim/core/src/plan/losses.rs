@@ -1,26 +1,27 @@
-//! Faults by which nodes lose what they have acknowledged.
+//! Faults by which nodes lose what they have acknowledged, for a subject that [allows](Subject::allows_losses) that.
 
 use std::time::Duration;
 
 use peer_ring_core::rare::Mark;
 use peer_ring_core::storage::Durability;
-use peer_ring_sim_core::faults::{BitRot, Crash, Fault, Recover, Scheduled, Unsynced};
-use peer_ring_sim_core::plan::Plan;
-use peer_ring_sim_core::world::time::Time;
-use peer_ring_sim_core::{Kind, Stream};
 
-use crate::Product;
+use crate::faults::{BitRot, Crash, Fault, Recover, Scheduled, Unsynced};
+use crate::plan::Plan;
+use crate::subject::Subject;
+use crate::world::cluster::Cluster;
+use crate::world::time::Time;
+use crate::{Kind, Stream};
 
 /// An operator needs this long to see that nodes are gone.
 const RECOVERED_WITHIN: Duration = Duration::from_secs(2);
 
 /// Most nodes lose power, and boot at different times. Or they are lost, and an operator goes on without them. In every
 /// other run, a node that is spared has been down until just before.
-pub(crate) fn add(plan: &mut Plan<Product>, stream: &mut Stream) {
+pub fn add<S: Subject>(plan: &mut Plan<S>, stream: &mut Stream) {
     let cluster = &mut plan.cluster;
     cluster.disk.get_or_insert(Duration::from_millis(1)..=Duration::from_millis(2));
     cluster.records = Some(cluster.records.unwrap_or(Durability::Written));
-    crate::turn_exchange_on(cluster);
+    turn_exchange_on(cluster);
     plan.switches.extend((stream.below(2) == 0).then_some((Mark::PageCutShort, 500)));
     // No generation mends damage. The operator knows only of the nodes that are lost here.
     let left_out = [Kind::BitRot, Kind::Recover, Kind::Replace, Kind::Evict];
@@ -70,7 +71,7 @@ pub(crate) fn add(plan: &mut Plan<Product>, stream: &mut Stream) {
 }
 
 /// A disk is put back to a snapshot, late enough for the witnesses to know better. No majority loses anything.
-pub(crate) fn add_rollback(plan: &mut Plan<Product>, stream: &mut Stream) {
+pub fn add_rollback<S: Subject>(plan: &mut Plan<S>, stream: &mut Stream) {
     let end = plan.heal.since(Time::ZERO);
     let at = Time::ZERO + stream.span(&(end * 3 / 5..=end));
     let node = *stream.pick(&plan.cluster.founders().collect::<Vec<_>>());
@@ -84,6 +85,14 @@ pub(crate) fn add_rollback(plan: &mut Plan<Product>, stream: &mut Stream) {
     });
 }
 
-fn next_id(plan: &Plan<Product>) -> u32 {
+/// Lets the owners compare their records, if they do not.
+pub fn turn_exchange_on(Cluster { transfers, .. }: &mut Cluster) {
+    if transfers.exchange_every.is_zero() {
+        transfers.exchange_every = Duration::from_secs(5);
+        transfers.tombstone_grace = Duration::from_millis(200);
+    }
+}
+
+fn next_id<S: Subject>(plan: &Plan<S>) -> u32 {
     plan.faults.iter().map(|it| it.id + 1).max().unwrap_or(0)
 }
