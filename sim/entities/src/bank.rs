@@ -217,7 +217,7 @@ mod later {
 
 use later::{Account, Envelope};
 
-/// The bank, in clusters of three to seven nodes. One run in five may destroy a majority's state.
+/// The bank, in clusters of three to seven nodes. One run in eight may destroy a majority's state.
 #[must_use]
 pub fn subject() -> EntitySubject {
     let newest = Entities::new("bank").with::<Account>().with::<former::Envelope>();
