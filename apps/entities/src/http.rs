@@ -89,9 +89,10 @@ async fn call(
     call.request_id = request_id;
     let reply = remote.send(call, agreed).await.map_err(|it| error(&it))?;
     let unreadable = |why| {
-        error(&EntityError::BadReply(format!(
-            "the method has run, but its reply is not JSON: {why}"
-        )))
+        let message = format!("the method has run, but its reply is not JSON: {why}");
+        let mut response = error(&EntityError::BadReply(message));
+        response.may_have_happened = entities.is_change(&to, &method, agreed);
+        response
     };
     Ok(match entities.reply_to_json(&to, &method, &reply, agreed).map_err(unreadable)? {
         Ok(value) => Json(value).into_response(),

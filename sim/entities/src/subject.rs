@@ -8,7 +8,9 @@ use std::time::Duration;
 use peer_ring_core::app::{App, Apps};
 use peer_ring_core::coordinator::Ask;
 use peer_ring_core::id::AppId;
-use peer_ring_entities::internal::{Address, Command, Coverage, Reply, Stored, describe};
+use peer_ring_entities::internal::{
+    Address, Command, Coverage, JobKey, JobName, Reply, Stored, describe,
+};
 use peer_ring_entities::{AnyCall, Entities, EntityApp, EntityError};
 use peer_ring_proto::hello::Protocols;
 use peer_ring_sim_core::Stream;
@@ -32,6 +34,7 @@ const CLAIMS: Claims = &[
     ),
     ("parked", "no method fails so often that its message or timer is parked"),
     ("panic", "no method panics"),
+    ("invalid", "a method orders only what can be sent, and its state can be read again"),
     ("leftover", "messages leave no record behind"),
     ("timer", "no timer fires early"),
     ("effect id", "an id stands for one effect"),
@@ -255,6 +258,13 @@ impl Subject for EntitySubject {
         let (records, has_lost) =
             (at_rest::records(world), !world.renewals().is_empty() || world.is_stunted());
         settle::check_leftovers(&records, has_lost)?;
+        for (stored, record) in &records {
+            if let (Stored::State(of), Some(value)) = (stored, &record.value)
+                && let Err(why) = self.app.entities().check_state(&of.kind, value)
+            {
+                return Err(Violation::new("invalid", format!("{of}: {why}")));
+            }
+        }
         if has_lost {
             self.excused.fetch_add(1, Ordering::Relaxed);
             return Ok(());
@@ -270,13 +280,14 @@ impl Subject for EntitySubject {
     }
 
     fn judge(&self, _: &Settings, journal: &JournalOf<Self>) -> Result<(), Violation> {
-        let panic = journal.done().find_map(|(entry, reply)| match reply {
-            Err(EntityError::Panicked(text)) => {
-                Some(format!("{}: {text}", self.write_call(&entry.call)))
-            }
-            _ => None,
-        });
-        panic.map_or(Ok(()), |text| Err(Violation::new("panic", text)))
+        journal.done().try_for_each(|(entry, reply)| {
+            let (claim, text) = match reply {
+                Err(EntityError::Panicked(text)) => ("panic", text),
+                Err(EntityError::Invalid(text)) => ("invalid", text),
+                _ => return Ok(()),
+            };
+            Err(Violation::new(claim, format!("{}: {text}", self.write_call(&entry.call))))
+        })
     }
 
     /// `wallet "ann" deposit {"amount":5}`, and then the request id, if there is one.
@@ -365,12 +376,36 @@ impl Words for EntityWords {
                 let names = Vec::from_iter(run.messages.iter().map(|it| &*it.1.name));
                 format!("deliver {} from {} to {}", names.join(", "), pair.from, pair.to)
             }
-            Ok(Command::Chores(all)) => format!("tidy {} outboxes", all.len()),
-            Ok(Command::Fire { job, .. }) => format!("fire a timer of {}", job.of),
+            Ok(Command::Fire { job: JobKey { of, name: JobName::Timer(name), .. }, .. }) => {
+                format!("fire the timer {name:?} of {of}")
+            }
             Ok(Command::Claim { job, .. }) => format!("claim an effect of {}", job.of),
             Ok(Command::Finish { of, .. }) => format!("end an effect of {of}"),
-            Ok(Command::Peek(_)) => "look for work".to_owned(),
             Ok(_) | Err(_) => plain(bytes),
+        }
+    }
+
+    fn is_routine(&self, _: AppId, bytes: &[u8]) -> bool {
+        let command = EntityApp::decode_command(bytes);
+        matches!(command, Ok(Command::Peek(_) | Command::Chores(_) | Command::Versions(_)))
+    }
+
+    fn reply(&self, _: AppId, bytes: &[u8]) -> String {
+        match EntityApp::decode_reply(bytes) {
+            Ok(Ok(Reply::Returned(reply))) => describe(&reply),
+            Ok(Ok(Reply::Delivered { ran, refused, .. })) => {
+                format!("{ran} ran, {refused} refused")
+            }
+            Ok(Ok(Reply::Fired { is_refused: false, .. })) => "fired".to_owned(),
+            Ok(Ok(Reply::Fired { .. })) => "refused".to_owned(),
+            Ok(Ok(Reply::Claimed(letter))) => {
+                format!("{} {}", letter.name, describe(&letter.arguments))
+            }
+            Ok(Ok(Reply::PutOff { error, .. })) => error,
+            Ok(Ok(Reply::Stale { .. } | Reply::Early)) => "not yet".to_owned(),
+            Ok(Ok(_)) => "done".to_owned(),
+            Ok(Err(error)) => error.to_string(),
+            Err(_) => plain(bytes),
         }
     }
 

@@ -1,16 +1,21 @@
 //! An author's values as MessagePack, by field name, so that two releases can share them.
+//!
+//! Values have the form that they have in JSON, which serde assumes anyway when it reads a flattened or untagged one.
+
+mod watch;
 
 use rmpv::Value;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde_ignored::Path;
+
+use watch::Noticed;
 
 /// The fields of a stored state that this release lacks.
 #[derive(Debug, Default)]
 pub(crate) struct Unknown {
     /// Those of the state itself, which can be carried over.
     top: Vec<String>,
-    /// The path of one further down. It cannot be put back, since a method may move what holds it.
+    /// A field that has one further down. That cannot be put back, since a method may move what holds it.
     pub nested: Option<String>,
 }
 
@@ -20,7 +25,8 @@ pub(crate) struct Unknown {
 /// What its `Serialize` has reported.
 pub fn encode<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, String> {
     let mut bytes = Vec::with_capacity(64);
-    rmp_serde::encode::write_named(&mut bytes, value).map_err(|error| error.to_string())?;
+    let mut to = rmp_serde::Serializer::new(&mut bytes).with_struct_map().with_human_readable();
+    value.serialize(&mut to).map_err(|error| error.to_string())?;
     Ok(bytes)
 }
 
@@ -29,20 +35,24 @@ pub fn encode<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, String> {
 /// # Errors
 /// Why the bytes are no `T`.
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
-    rmp_serde::from_slice(bytes).map_err(|error| error.to_string())
+    decode_noting(bytes, false).map(|it| it.0)
 }
 
-/// Decodes a value of which nothing may be lost.
-pub(crate) fn decode_all<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
-    let (value, Unknown { top, nested }) = decode_noting(bytes)?;
-    top.into_iter()
-        .chain(nested)
-        .next()
-        .map_or(Ok(value), |it| Err(format!("unknown field `{it}`")))
+/// Decodes a value of which nothing may be lost. Each id in that of a client must name an entity.
+pub(crate) fn decode_all<T: DeserializeOwned>(bytes: &[u8], is_client: bool) -> Result<T, String> {
+    let (value, Unknown { top, nested }) = decode_noting(bytes, is_client)?;
+    match (top.first(), nested) {
+        (Some(name), _) => Err(format!("unknown field `{name}`")),
+        (None, Some(name)) => Err(format!("an unknown field within `{name}`")),
+        (None, None) => Ok(value),
+    }
 }
 
 /// As [`decode_all`], from JSON.
 pub(crate) fn from_json<T: DeserializeOwned>(text: &[u8]) -> Result<T, String> {
+    if text.trim_ascii_start().starts_with(b"[") {
+        return Err("expected an object with the arguments by name".to_owned());
+    }
     let (mut json, mut unknown) = (serde_json::Deserializer::from_slice(text), None);
     let value = serde_ignored::deserialize(&mut json, |path| unknown = Some(path.to_string()));
     let value = value.and_then(|it| json.end().map(|()| it)).map_err(|error| error.to_string())?;
@@ -54,7 +64,7 @@ pub(crate) fn decode_state<T>(bytes: &[u8]) -> Result<(T, Unknown), String>
 where
     T: Default + Serialize + DeserializeOwned,
 {
-    let mut error = match decode_noting(bytes) {
+    let mut error = match decode_noting(bytes, false) {
         Ok(decoded) => return Ok(decoded),
         Err(error) => error,
     };
@@ -66,7 +76,7 @@ where
         };
         let Some(at) = defaults.iter().position(is_missing) else { return Err(error) };
         stored.push(defaults.swap_remove(at));
-        match decode_noting(&bytes_of(stored.clone())) {
+        match decode_noting(&bytes_of(stored.clone()), false) {
             Ok(decoded) => return Ok(decoded),
             Err(next) => error = next,
         }
@@ -74,6 +84,19 @@ where
 }
 
 impl Unknown {
+    fn of(bytes: &[u8], noticed: Noticed) -> Self {
+        let (top, nested) = (noticed.ignored.take(), noticed.ignored_within.get());
+        if top.is_empty() && nested.is_none() {
+            return Self::default();
+        }
+        let fields = fields(bytes);
+        let name = |number: usize| {
+            let field = number.checked_sub(1).and_then(|at| fields.get(at));
+            field.and_then(|it| it.0.as_str()).unwrap_or("self").to_owned()
+        };
+        Self { top: top.into_iter().map(name).collect(), nested: nested.map(name) }
+    }
+
     /// The state `new`, with these fields of the state `old`.
     pub fn carry_over(&self, old: &[u8], new: Vec<u8>) -> Vec<u8> {
         if peer_ring_core::planted!("entity-drops-unknown-fields", self.top.is_empty(), true) {
@@ -91,7 +114,11 @@ impl Unknown {
 
 /// Any encoded value as JSON, for people. A key that is no text is shown as one.
 #[must_use]
-pub fn describe(mut bytes: &[u8]) -> String {
+pub fn describe(bytes: &[u8]) -> String {
+    to_json(bytes).to_string()
+}
+
+pub(crate) fn to_json(mut bytes: &[u8]) -> serde_json::Value {
     fn convert(value: Value) -> serde_json::Value {
         let name = |key| match convert(key) {
             serde_json::Value::String(text) => text,
@@ -109,18 +136,17 @@ pub fn describe(mut bytes: &[u8]) -> String {
             Value::Map(all) => all.into_iter().map(|(key, it)| (name(key), convert(it))).collect(),
         }
     }
-    rmpv::decode::read_value(&mut bytes).map(convert).unwrap_or_default().to_string()
+    rmpv::decode::read_value(&mut bytes).map(convert).unwrap_or_default()
 }
 
-fn decode_noting<T: DeserializeOwned>(bytes: &[u8]) -> Result<(T, Unknown), String> {
-    let mut unknown = Unknown::default();
-    let note = |path: Path<'_>| match path {
-        Path::Map { parent: Path::Root, key } => unknown.top.push(key),
-        nested => unknown.nested = Some(nested.to_string()),
-    };
-    let value =
-        serde_ignored::deserialize(&mut rmp_serde::Deserializer::from_read_ref(bytes), note);
-    Ok((value.map_err(|error| error.to_string())?, unknown))
+fn decode_noting<T: DeserializeOwned>(
+    bytes: &[u8],
+    checks_ids: bool,
+) -> Result<(T, Unknown), String> {
+    let noticed = Noticed::new(checks_ids);
+    let mut from = rmp_serde::Deserializer::from_read_ref(bytes).with_human_readable();
+    let value = T::deserialize(noticed.watch(&mut from)).map_err(|error| error.to_string())?;
+    Ok((value, Unknown::of(bytes, noticed)))
 }
 
 fn fields(mut bytes: &[u8]) -> Vec<(Value, Value)> {
@@ -138,9 +164,13 @@ fn bytes_of(fields: Vec<(Value, Value)>) -> Vec<u8> {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+    use std::net::IpAddr;
+
     use serde::Deserialize;
 
     use super::*;
+    use crate::id::Id;
 
     #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
     struct Old {
@@ -174,10 +204,61 @@ mod tests {
         assert_eq!(decode(&rewritten), Ok(New { count: 2, limit: 7, names: vec!["a".into()] }));
     }
 
+    #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+    struct Around<T> {
+        first: u8,
+        inner: T,
+    }
+
     #[test]
     fn an_unknown_field_further_down_is_noticed() {
-        let (_, unknown) = decode_state::<Vec<Old>>(&encode(&[New::default()]).unwrap()).unwrap();
-        assert_eq!(unknown.nested.as_deref(), Some("0.names"));
+        fn nested<A: Serialize, B: DeserializeOwned>(inner: A) -> Option<String> {
+            let stored = encode(&Around { first: 1, inner }).unwrap();
+            let (_, unknown) = decode_noting::<Around<B>>(&stored, false).unwrap();
+            assert!(unknown.top.is_empty());
+            unknown.nested
+        }
+        let all = [
+            nested::<_, Old>(New::default()),
+            nested::<_, Vec<Option<Old>>>([Some(New::default())]),
+            nested::<_, Result<Old, ()>>(Ok::<_, ()>(New::default())),
+            nested::<_, BTreeMap<(u8, u8), Old>>(BTreeMap::from([((1, 2), New::default())])),
+        ];
+        assert_eq!(all, [(); 4].map(|()| Some("inner".to_owned())));
+        assert_eq!(nested::<_, Old>(Old::default()), None);
+    }
+
+    #[test]
+    fn any_state_is_read_as_it_was_written() {
+        #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+        #[serde(untagged)]
+        enum Untagged {
+            Both(IpAddr, Id<()>),
+        }
+        #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+        struct State {
+            pairs: BTreeMap<(u8, String), u128>,
+            variants: BTreeMap<Result<u8, [u8; 2]>, Option<Untagged>>,
+            ids: BTreeMap<Id<()>, ()>,
+        }
+        let untagged = Untagged::Both(IpAddr::from([10, 0, 0, 1]), Id::default());
+        let state = State {
+            pairs: [((1, "a".into()), u128::MAX)].into(),
+            variants: [(Ok(1), None), (Err([1, 2]), Some(untagged))].into(),
+            ids: [(Id::default(), ())].into(),
+        };
+        assert_eq!(decode_state::<State>(&encode(&state).unwrap()).unwrap().0, state);
+    }
+
+    #[test]
+    fn a_clients_id_must_name_an_entity() {
+        let is_taken = |(text, is_client): (&str, bool)| {
+            let arguments = encode(&Around { first: 1, inner: [text] }).unwrap();
+            decode_all::<Around<Vec<Id<()>>>>(&arguments, is_client).is_ok()
+        };
+        let long = "a".repeat(513);
+        let cases = [("a", true), ("", true), (&long, true), ("", false)];
+        assert_eq!(cases.map(is_taken), [true, false, false, true]);
     }
 
     #[test]
@@ -191,6 +272,7 @@ mod tests {
         assert_eq!(from_json(br#"{"count": 1}"#), Ok(Old { count: 1 }));
         assert!(from_json::<Old>(br#"{"count": 1, "cuont": 2}"#).unwrap_err().contains("cuont"));
         assert!(from_json::<Old>(br#"{"count": 1} {}"#).is_err());
-        assert!(decode_all::<Old>(&encode(&New::default()).unwrap()).is_err());
+        assert!(decode_all::<Old>(&encode(&New::default()).unwrap(), false).is_err());
+        assert!(from_json::<Old>(b" [1]").is_err());
     }
 }

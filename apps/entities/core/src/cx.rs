@@ -23,6 +23,7 @@ pub struct Cx<E> {
 }
 
 /// Something to be done outside the cluster, by a function of the server. `#[derive(Effect)]` names it after its type.
+#[diagnostic::on_unimplemented(note = "an effect needs #[derive(Effect, Serialize, Deserialize)]")]
 pub trait Effect: Serialize + DeserializeOwned + Send + 'static {
     /// Its name. Pending effects are stored under it.
     const NAME: &'static str;
@@ -38,6 +39,7 @@ pub(crate) struct Turn {
     pub id: String,
     pub now: Wall,
     pub is_new: bool,
+    pub is_client: bool,
     /// Differs between any two turns.
     pub nonce: [u64; 5],
     pub is_deleted: bool,

@@ -29,6 +29,7 @@ pub struct Entities {
 pub(crate) struct Version {
     pub number: u16,
     methods: Vec<Method>,
+    check_state: fn(&[u8]) -> Result<(), String>,
     /// Converts a state of the version before it.
     upgrade: Option<Arc<Upgrade>>,
 }
@@ -49,7 +50,7 @@ impl Entities {
     #[track_caller]
     pub fn with<E: Entity>(mut self) -> Self {
         assert!(check_name(E::NAME).is_ok(), "{:?} cannot be the name of an entity type", E::NAME);
-        let only = Version { number: E::VERSION, methods: Methods::<E>::of(), upgrade: None };
+        let only = Version::of::<E>(None);
         let is_new = self.types.insert(E::NAME, vec![only]).is_none();
         assert!(is_new, "two entity types are called {}; a later version needs `upgrade`", E::NAME);
         self
@@ -72,7 +73,7 @@ impl Entities {
         };
         let upgrade = move |bytes: &[u8]| codec::encode(&convert(codec::decode_state(bytes)?.0));
         let upgrade: Arc<Upgrade> = Arc::new(upgrade);
-        all.push(Version { number: new, methods: Methods::<New>::of(), upgrade: Some(upgrade) });
+        all.push(Version::of::<New>(Some(upgrade)));
         self
     }
 
@@ -202,6 +203,13 @@ impl Entities {
         newest.flat_map(|(kind, it)| it.methods.iter().map(move |method| (kind, method.name)))
     }
 
+    /// Checks that the newest version of a type can read the state in a record.
+    #[doc(hidden)]
+    pub fn check_state(&self, kind: &str, record: &[u8]) -> Result<(), EntityError> {
+        let (version, state) = self.serving(kind, Some(&StateRecord::read(record)?), u16::MAX)?;
+        (version.check_state)(&state.unwrap_or_default()).map_err(EntityError::Unreadable)
+    }
+
     /// The state in a record of the type `E`, converted to that version.
     #[doc(hidden)]
     pub fn state_of<E: Entity>(&self, record: &[u8]) -> Result<E, EntityError> {
@@ -212,6 +220,11 @@ impl Entities {
 }
 
 impl Version {
+    fn of<E: Entity>(upgrade: Option<Arc<Upgrade>>) -> Self {
+        let check_state = |bytes: &[u8]| codec::decode_state::<E>(bytes).map(drop);
+        Self { number: E::VERSION, methods: Methods::<E>::of(), check_state, upgrade }
+    }
+
     /// The method of this name. A client knows only those that are `pub`.
     pub fn method(&self, kind: &str, name: &str, is_client: bool) -> Result<&Method, EntityError> {
         let known = || self.methods.iter().filter(move |it| it.is_public || !is_client);

@@ -13,6 +13,7 @@ use crate::keys::Address;
 use crate::records::Letter;
 
 /// The state of an actor, of which there is one for each [`Id`]. [`entity`](macro@crate::entity) implements it.
+#[diagnostic::on_unimplemented(note = "an entity needs #[entity(\"name\")] on an `impl`")]
 pub trait Entity: Default + Serialize + DeserializeOwned + 'static {
     /// The type's name. Records are stored under it, so it must never change.
     const NAME: &'static str;
@@ -148,7 +149,9 @@ impl<E: Entity> Methods<E> {
                 serde_json::to_string(&codec::decode::<M>(bytes)?).map_err(|it| it.to_string())
             },
             reply_to_json: |bytes| {
-                let reply = codec::decode::<E::Reply>(bytes)?;
+                let Ok(reply) = codec::decode::<E::Reply>(bytes) else {
+                    return Ok(foreign_reply(bytes));
+                };
                 let mut json = serde_json::to_value(&reply).map_err(|it| it.to_string())?;
                 Ok(match E::is_err(&reply) {
                     None => Ok(json),
@@ -160,20 +163,31 @@ impl<E: Entity> Methods<E> {
     }
 }
 
+/// The reply of another release, whose type differs.
+fn foreign_reply(bytes: &[u8]) -> JsonReply {
+    let mut json = codec::to_json(bytes);
+    let only = json.as_object_mut().filter(|it| it.len() == 1).and_then(|it| it.iter_mut().next());
+    match only {
+        Some((name, value)) if name == "Ok" => Ok(value.take()),
+        Some((name, value)) if name == "Err" => Err(value.take()),
+        _ => Ok(json),
+    }
+}
+
 fn run<E: Handles<M>, M: Message>(
     stored: Option<&[u8]>,
     arguments: &[u8],
     turn: Turn,
 ) -> Result<Ran, EntityError> {
     let (kind, method) = (E::NAME, M::NAME);
-    let message = codec::decode_all::<M>(arguments).map_err(|why| {
+    let message = codec::decode_all::<M>(arguments, turn.is_client).map_err(|why| {
         EntityError::BadArguments(format!("the arguments of {kind}.{method}: {why}"))
     })?;
     let unreadable = |why| EntityError::Unreadable(format!("the state of this {kind}: {why}"));
     let decoded = stored.map(codec::decode_state::<E>).transpose().map_err(unreadable)?;
     let (mut state, unknown) = decoded.unwrap_or_default();
-    if let Some(path) = unknown.nested.as_ref().filter(|_| !M::IS_READ) {
-        return Err(unreadable(format!("this release would lose its field `{path}`")));
+    if let Some(name) = unknown.nested.as_ref().filter(|_| !M::IS_READ) {
+        return Err(unreadable(format!("this release would lose a field within `{name}`")));
     }
     let mut cx = Cx::new(turn);
     let reply = state.handle(&mut cx, message);

@@ -5,12 +5,18 @@ use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::marker::PhantomData;
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
+
+use crate::error::EntityError;
+
+const BYTES_MAX: usize = 512;
+/// The name by which a deserializer knows an id.
+pub(crate) const SERDE_NAME: &str = "peer_ring::Id";
 
 /// The id of an entity of type `E`: any text of 1 to 512 bytes. It is encoded as that text.
 ///
 /// The default is empty, and names no entity.
-#[derive(Serialize, Deserialize)]
+#[derive(Serialize)]
 #[serde(transparent, bound = "")]
 pub struct Id<E>(String, #[serde(skip)] PhantomData<fn() -> E>);
 
@@ -30,6 +36,19 @@ impl<E> Id<E> {
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
+    }
+}
+
+pub(crate) fn check(text: &str) -> Result<(), EntityError> {
+    EntityError::check_name("an entity's id", text, BYTES_MAX)
+}
+
+impl<'de, E> Deserialize<'de> for Id<E> {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        #[derive(Deserialize)]
+        #[serde(rename = "peer_ring::Id", expecting = "the text of an id")]
+        struct Text(String);
+        Text::deserialize(from).map(|it| Self::new(it.0))
     }
 }
 

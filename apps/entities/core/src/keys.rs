@@ -34,8 +34,6 @@ pub(crate) const EFFECTS: &[u8] = b"!e";
 pub(crate) const CHANNELS: &[u8] = b"!o";
 pub(crate) const VERSIONS: &[u8] = b"v\0\0\0\0\0\0\0\0";
 
-const ID_BYTES_MAX: usize = 512;
-
 /// An entity: the name of its type, and its id.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Address {
@@ -56,7 +54,9 @@ pub struct Pair {
 /// The name of a **job**: a timer or an effect.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum JobName {
+    /// A timer, by the name that it was set under.
     Timer(String),
+    /// An effect.
     Effect(EffectId),
 }
 
@@ -97,7 +97,7 @@ impl Address {
 
     /// Checks the length of its id.
     pub fn check(&self) -> Result<(), EntityError> {
-        EntityError::check_name("an entity's id", &self.id, ID_BYTES_MAX)
+        crate::id::check(&self.id)
     }
 
     /// Its position. Braces in an id are no hash tag.

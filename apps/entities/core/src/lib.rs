@@ -52,7 +52,7 @@ pub mod internal {
     pub use crate::codec::{decode, describe, encode};
     pub use crate::courier::{Counts, Courier, CourierSettings, Event, Request, StartedEffect};
     pub use crate::entity::{IsResult, NoResult, Unsent};
-    pub use crate::keys::{Address, Stored};
+    pub use crate::keys::{Address, JobKey, JobName, Stored};
     pub use crate::records::{Channel, Job, Letter, Mark, PARKED, read};
 }
 

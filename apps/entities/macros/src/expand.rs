@@ -7,13 +7,15 @@ use syn::{Ident, ReturnType, Type, Visibility};
 
 use crate::parse::{Entity, Method};
 
-pub fn entity(Entity { name, version, state, methods }: &Entity<'_>) -> TokenStream {
+pub fn entity(Entity { name, version, state, methods, errors }: &Entity<'_>) -> TokenStream {
+    let errors = errors.iter().map(syn::Error::to_compile_error);
     let items = methods.iter().map(|it| method(state, it));
     let listed = methods.iter().map(|it| {
         let (message, conditions) = (message_of(it), attributes(it, "cfg"));
         quote!(#conditions all.add::<#message>();)
     });
     quote! {
+        #(#errors)*
         #[allow(dead_code, unused_variables, missing_docs, non_camel_case_types, private_bounds, private_interfaces)]
         #[allow(clippy::all, clippy::pedantic)]
         const _: () = {

@@ -7,7 +7,7 @@ mod parse;
 
 use proc_macro::TokenStream;
 use quote::quote;
-use syn::{DeriveInput, Error, ItemImpl, LitStr, parse_macro_input};
+use syn::{DeriveInput, Error, Item, LitStr, parse_macro_input};
 
 /// Makes a type an entity, and the methods of this `impl` its messages: `#[entity("wallet")]`, or
 /// `#[entity("wallet", version = 2)]`.
@@ -16,7 +16,14 @@ use syn::{DeriveInput, Error, ItemImpl, LitStr, parse_macro_input};
 /// arguments. Only `pub` methods are served to clients. Helper methods belong in another `impl`.
 #[proc_macro_attribute]
 pub fn entity(arguments: TokenStream, item: TokenStream) -> TokenStream {
-    let block = parse_macro_input!(item as ItemImpl);
+    let block = match parse_macro_input!(item as Item) {
+        Item::Impl(block) => block,
+        other => {
+            let why = "#[entity] belongs on the `impl` with the type's methods";
+            let error = Error::new_spanned(&other, why).into_compile_error();
+            return quote!(#other #error).into();
+        }
+    };
     let added = parse::entity(arguments.into(), &block).map(|entity| expand::entity(&entity));
     let added = added.unwrap_or_else(Error::into_compile_error);
     quote!(#block #added).into()

@@ -3,8 +3,8 @@
 use proc_macro2::TokenStream;
 use syn::parse::{ParseStream, Parser};
 use syn::{
-    Error, FnArg, Ident, ImplItem, ImplItemFn, ItemImpl, LitInt, LitStr, Pat, PatType, Result,
-    ReturnType, Token, Type,
+    Error, FnArg, GenericArgument, Ident, ImplItem, ImplItemFn, ItemImpl, LitInt, LitStr, Pat,
+    PatType, PathArguments, Result, ReturnType, Token, Type,
 };
 
 pub struct Entity<'a> {
@@ -12,6 +12,8 @@ pub struct Entity<'a> {
     pub version: u16,
     pub state: &'a Type,
     pub methods: Vec<Method<'a>>,
+    /// The mistakes of the other methods. The type is an entity nevertheless, so that they are the only errors.
+    pub errors: Vec<Error>,
 }
 
 pub struct Method<'a> {
@@ -45,11 +47,7 @@ pub fn entity(arguments: TokenStream, block: &ItemImpl) -> Result<Entity<'_>> {
             _ => {}
         }
     }
-    let all = errors.into_iter().reduce(|mut all, next| {
-        all.combine(next);
-        all
-    });
-    all.map_or(Ok(Entity { name, version, state: &block.self_ty, methods }), Err)
+    Ok(Entity { name, version, state: &block.self_ty, methods, errors })
 }
 
 fn name_and_version(input: ParseStream<'_>) -> Result<(LitStr, u16)> {
@@ -144,6 +142,15 @@ fn check_owned(kind: &Type) -> Result<()> {
     let why = "arguments and replies are sent, so they need an owned, named type; a helper belongs in another `impl`";
     match kind {
         Type::Reference(_) | Type::ImplTrait(_) => Err(Error::new_spanned(kind, why)),
+        Type::Tuple(it) => it.elems.iter().try_for_each(check_owned),
+        Type::Array(it) => check_owned(&it.elem),
+        Type::Path(it) => it.path.segments.iter().try_for_each(|it| match &it.arguments {
+            PathArguments::AngleBracketed(it) => it.args.iter().try_for_each(|it| match it {
+                GenericArgument::Type(inner) => check_owned(inner),
+                _ => Ok(()),
+            }),
+            _ => Ok(()),
+        }),
         _ => Ok(()),
     }
 }
@@ -156,7 +163,8 @@ mod tests {
     fn error(arguments: &str, method: &str) -> (usize, String) {
         let block =
             syn::parse_str(&format!("impl A {{\nfn fine(&self) {{}}\n{method} {{}}\n}}")).unwrap();
-        let error = entity(arguments.parse().unwrap(), &block).err().unwrap();
+        let error = entity(arguments.parse().unwrap(), &block).map(|mut it| it.errors.remove(0));
+        let (Ok(error) | Err(error)) = error;
         (error.span().start().line, error.to_string())
     }
 
@@ -168,6 +176,7 @@ mod tests {
             ("fn m(self)", "`&mut self`"),
             ("fn m(&self, name: &str)", "owned"),
             ("fn m(&self) -> &str", "owned"),
+            ("fn m(&self, name: Option<(u8, &str)>)", "owned"),
             ("fn m(&self, cx: &mut Cx<Self>)", "only reads"),
             ("fn m(&mut self, a: u8, cx: &mut Cx<Self>)", "directly after"),
             ("fn m(&mut self, cx: Cx<Self>)", "the context is"),

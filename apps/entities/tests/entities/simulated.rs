@@ -72,3 +72,46 @@ fn a_timer_that_sets_itself_again_does_not_keep_a_run_from_ending() {
         campaign.first([Clock::at("c").tick()]).workload(|_| Clock::at("c").ticks().into());
     campaign.at_rest(|all| all.sum(|it: &Clock| it.ticks) > 10).run();
 }
+
+#[derive(Default, Serialize, Deserialize)]
+struct Careless {
+    #[serde(serialize_with = "as_text")]
+    number: u8,
+}
+
+fn as_text<S: serde::Serializer>(number: &u8, to: S) -> Result<S::Ok, S::Error> {
+    to.collect_str(number)
+}
+
+#[entity("careless")]
+impl Careless {
+    pub fn touch(&mut self) {}
+
+    pub fn wind(&mut self, cx: &mut Cx<Self>) {
+        cx.tell(&Id::<Clock>::new("c")).tick();
+    }
+}
+
+#[test]
+fn a_state_that_cannot_be_read_again_and_a_type_that_was_not_added_are_found() {
+    let at = || Careless::at("a");
+    for (call, words) in
+        [(AnyCall::from(at().touch()), "expected u8"), (at().wind().into(), "`Entities::with`")]
+    {
+        let campaign = Simulation::new(1).entities(Entities::new("all").with::<Careless>());
+        let found = campaign.workload(move |_| call.clone()).find().unwrap();
+        assert!(found.violation.checker == "invalid", "{found}");
+        assert!(found.violation.text.contains(words), "{found}");
+        assert!(found.picture.contains("careless"), "{found}");
+    }
+}
+
+#[test]
+fn the_reply_of_another_release_is_shown_as_it_is() {
+    use peer_ring_entities_core::internal::{Address, encode};
+    let to = Address { kind: "shelf".into(), id: "a".into() };
+    let shown = |reply: Result<&str, [u8; 1]>| {
+        shop().reply_to_json(&to, "add", &encode(&reply).unwrap(), 1).unwrap()
+    };
+    assert_eq!([shown(Ok("one")), shown(Err([1]))], [Ok("one".into()), Err([1].into())]);
+}

@@ -153,6 +153,9 @@ impl Recorder {
 
     /// Records a client request.
     pub fn ask(&mut self, now: Time, node: NodeIndex, is_up: bool, caller: CallerId, ask: &Ask) {
+        if self.words.is_routine(ask.app, &ask.command) {
+            return;
+        }
         let (returned, outcome, answer) = match is_up {
             true => (None, Outcome::Unknown, "no answer".to_owned()),
             false => (Some(now), Outcome::Failed, format!("{node} is down")),

@@ -23,6 +23,11 @@ pub trait Words {
         plain(bytes)
     }
 
+    /// Whether a command is a service's routine, which stories leave out.
+    fn is_routine(&self, _: AppId, _: &[u8]) -> bool {
+        false
+    }
+
     /// A reply.
     fn reply(&self, _: AppId, bytes: &[u8]) -> String {
         plain(bytes)

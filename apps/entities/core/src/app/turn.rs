@@ -95,8 +95,8 @@ impl EntityApp {
         let message = if let Cause::Message(stamp) = cause { stamp } else { Stamp::ZERO };
         let nonce =
             [to.position().position(), version.epoch.0, version.stamp.0, version.node.0, message.0];
-        let turn =
-            Turn { id: to.id.clone(), now, is_new: stored.is_none(), nonce, ..Turn::default() };
+        let (id, is_new, is_client) = (to.id.clone(), stored.is_none(), cause.is_client());
+        let turn = Turn { id, now, is_new, is_client, nonce, ..Turn::default() };
         // The author's code has no access to the records, so this catches none of their unwinding.
         let run = || {
             let (serving, state) = self.entities.serving(&to.kind, stored.as_ref(), agreed)?;
@@ -131,6 +131,16 @@ impl EntityApp {
             return Ok(Taken { reply, is_refused: !is_read, bytes: 0 });
         };
         turn.mistake.map_or(Ok(()), Err)?;
+        for order in &turn.orders {
+            if let Order::Tell(Address { kind, .. }, _) = order
+                && self.entities.check_type(kind).is_err()
+            {
+                let (from, method) = (&to.kind, &letter.name);
+                return Err(EntityError::Invalid(format!(
+                    "{from}.{method} tells a {kind}, but that type was not added with `Entities::with`"
+                )));
+            }
+        }
         let mut writes = carry_out(records, to, turn.orders, cause, (version_stamp, message))?;
         if !turn.is_deleted {
             EntityError::check_size("the state", state.len(), STATE_BYTES_MAX)?;
