@@ -71,7 +71,7 @@ impl EntityApp {
                 .call(records, &to, (&letter, is_read), request_id.as_deref(), agreed)
                 .map(Reply::Returned),
             Command::Deliver { pair, run, agreed } => self.deliver(records, &pair, &run, agreed),
-            Command::Chores(chores) => Ok(Reply::Chores(self.do_chores(records, chores))),
+            Command::Chores(chores) => Ok(self.do_chores(records, chores)),
             Command::Fire { job, agreed } => self.fire(records, job, agreed),
             Command::Claim { job, lease } => jobs::claim(records, job, lease),
             Command::Finish { of, id, outcome } => jobs::finish(records, of, id, outcome),

@@ -35,7 +35,7 @@ pub(crate) const CHANNELS: &[u8] = b"!o";
 pub(crate) const VERSIONS: &[u8] = b"v\0\0\0\0\0\0\0\0";
 
 /// An entity: the name of its type, and its id.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Address {
     /// The name of its type.
     #[serde(rename = "type")]
@@ -45,7 +45,7 @@ pub struct Address {
 }
 
 /// A sender and a receiver.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pair {
     pub from: Address,
     pub to: Address,

@@ -12,7 +12,7 @@ use peer_ring_core::key::Key;
 use serde::{Deserialize, Serialize};
 
 use crate::app::inspect::{Shown, Stuck};
-use crate::app::outbox::{Chore, Next, Run};
+use crate::app::outbox::{Chore, Ended, Run};
 use crate::app::peek::{Peek, Peeked};
 use crate::cx::EffectId;
 use crate::entity::AnyCall;
@@ -76,8 +76,8 @@ pub enum Reply {
     Stale {
         floor: Stamp,
     },
-    /// What follows for each channel; `None` if its chore must be sent again.
-    Chores(Vec<Option<Next>>),
+    /// The stamp of the change, and how each chore has ended.
+    Chores(Stamp, Vec<Ended>),
     /// The timer that was due at this time has run, and has perhaps returned an `Err`.
     Fired {
         due: Wall,

@@ -67,7 +67,7 @@ pub struct Run {
 }
 
 /// A step that a courier takes after a delivery.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Chore {
     /// Reads the channel, with its clock above `floor`.
     Read { floor: Stamp },
@@ -90,6 +90,17 @@ pub enum Next {
     Nothing,
 }
 
+/// How a chore has ended. The partition stores a reply again with each later change, until the next command of the same
+/// node. So the usual end takes one byte.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Ended {
+    /// See [`Chore::usual_next`].
+    AsUsual,
+    /// It must be sent again.
+    Skipped,
+    With(Next),
+}
+
 impl Chore {
     /// Only reads the next run.
     pub const READ: Self = Self::Read { floor: Stamp::ZERO };
@@ -97,6 +108,15 @@ impl Chore {
     /// The entity in whose partition it runs.
     pub fn place<'a>(&self, pair: &'a Pair) -> &'a Address {
         if let Self::Release { .. } = self { &pair.to } else { &pair.from }
+    }
+
+    /// What follows if it has run in the change with this stamp, and the channel has no further message.
+    pub fn usual_next(&self, stamp: Stamp) -> Option<Self> {
+        match *self {
+            Self::Ack { upto, .. } => Some(Self::Release { upto, at: stamp }),
+            Self::Release { upto, at } => Some(Self::Close { upto, at }),
+            Self::Read { .. } | Self::Close { .. } => None,
+        }
     }
 }
 
@@ -264,23 +284,20 @@ impl EntityApp {
         Ok(Mark { last: Stamp::ZERO, floor })
     }
 
-    pub(super) fn do_chores(
-        &self,
-        records: &mut Records<'_>,
-        chores: Vec<(Pair, Chore)>,
-    ) -> Vec<Option<Next>> {
+    pub(super) fn do_chores(&self, records: &mut Records<'_>, chores: Vec<(Pair, Chore)>) -> Reply {
         let key = |(pair, chore): &(Pair, Chore)| match chore {
             Chore::Release { .. } => pair.mark_key(),
             Chore::Read { .. } | Chore::Ack { .. } | Chore::Close { .. } => pair.channel_key(),
         };
         let (keys, mut bytes) = (Vec::from_iter(chores.iter().map(key)), 0);
         prefetch(records, || keys.iter().collect());
-        let outdated = outdated(records);
+        let (outdated, stamp) = (outdated(records), records.version().unwrap_or_default().stamp);
         let each = |((pair, chore), key): ((Pair, Chore), Vec<u8>)| {
             let is_here = records.positions().contains(&crate::keys::position(&key).position());
             if !is_here || bytes >= COMMAND_BYTES_MAX {
-                return None;
+                return Ended::Skipped;
             }
+            let usual = chore.usual_next(stamp);
             let next = match chore {
                 Chore::Ack { at, .. } | Chore::Release { at, .. } | Chore::Close { at, .. }
                     if at <= outdated =>
@@ -296,13 +313,20 @@ impl EntityApp {
                 Chore::Release { upto, at } => self.release(records, &key, upto, at),
                 Chore::Close { upto, at } => close(records, &key, upto, at),
             };
-            if let Ok(Next::Deliver(run)) = &next {
-                bytes += run.messages.iter().map(|it| it.1.arguments.len()).sum::<usize>();
+            match next {
+                Ok(Next::Chore(next)) if Some(&next) == usual.as_ref() => Ended::AsUsual,
+                Ok(Next::Nothing) if usual.is_none() => Ended::AsUsual,
+                Ok(next) => {
+                    if let Next::Deliver(run) = &next {
+                        bytes += run.messages.iter().map(|it| it.1.arguments.len()).sum::<usize>();
+                    }
+                    Ended::With(next)
+                }
+                // A later release may be able to read it.
+                Err(_) => Ended::With(Next::Wait(WAIT_MAX)),
             }
-            // A later release may be able to read it.
-            Some(next.unwrap_or_else(|_| Next::Wait(WAIT_MAX)))
         };
-        chores.into_iter().zip(keys).map(each).collect()
+        Reply::Chores(stamp, chores.into_iter().zip(keys).map(each).collect())
     }
 
     fn release(

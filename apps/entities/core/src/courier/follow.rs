@@ -6,19 +6,20 @@ use bytes::Bytes;
 use peer_ring_core::actor::{Instant, Outbox};
 use peer_ring_core::hlc::Stamp;
 use peer_ring_core::id::PartitionId;
+use peer_ring_core::key::{Key, Partitions};
 use peer_ring_core::service::{Out, OutOf};
 
 use crate::app::command::{Outcome, Reply};
-use crate::app::outbox::{Chore, Next};
+use crate::app::outbox::{Chore, Ended, Next};
 use crate::courier::hear::NO_ROOM_PAUSE;
 use crate::courier::tasks::Step;
 use crate::courier::{Asked, Courier, Event, StartedEffect};
 use crate::error::EntityError;
 use crate::keys::{self, JobName};
 
-/// Chores that nothing waits for are sent at multiples of these, so that those of a partition share a command.
-const ACK_EVERY: Duration = Duration::from_millis(200);
-const RELEASE_EVERY: Duration = Duration::from_millis(500);
+/// Chores that nothing waits for are sent at multiples of this, so that those of a partition share a command. While room is
+/// short, they are sent four times as often.
+const CHORES_EVERY: Duration = Duration::from_secs(1);
 /// The pause after a failed command doubles from the first to the second.
 const RETRY_MIN: Duration = Duration::from_millis(10);
 const RETRY_MAX: Duration = Duration::from_secs(2);
@@ -44,8 +45,8 @@ impl Courier {
             (Some(Asked::Tasks(partition, keys)), Ok(reply)) => {
                 self.failing.remove(&partition);
                 match reply {
-                    Reply::Chores(all) => {
-                        keys.iter().zip(all).for_each(|(key, next)| self.end_chore(key, next))
+                    Reply::Chores(stamp, all) => {
+                        keys.iter().zip(all).for_each(|(key, it)| self.end_chore(key, it, stamp))
                     }
                     reply => self.end_step(&keys[0], reply, out),
                 }
@@ -69,11 +70,11 @@ impl Courier {
 
     /// Plans the next step of a channel.
     pub(super) fn go_on(&mut self, key: &Bytes, next: Next) {
+        let every = CHORES_EVERY / if self.tasks.is_crowded_with_channels() { 4 } else { 1 };
         let Some(task) = self.tasks.get(key) else { return };
-        let (Step::Deliver(pair, _) | Step::Chore(pair, _)) = &task.step else { return };
-        let (pair, now) = (pair.clone(), self.now.tick);
+        let (Step::Deliver(pair, _) | Step::Chore(pair, _)) = &mut task.step else { return };
+        let (pair, now) = (std::mem::take(pair), self.now.tick);
         let was_read = matches!(task.step, Step::Chore(_, Chore::Read { .. }));
-        task.failures = 0;
         let (step, at) = match next {
             // In a long queue, it would be outdated again before its turn.
             Next::Deliver(run) if was_read && task.is_under_way() => {
@@ -82,16 +83,15 @@ impl Courier {
             Next::Deliver(run) => (Step::Deliver(pair, run), now),
             Next::Chore(chore @ Chore::Read { .. }) => (Step::Chore(pair, chore), now),
             Next::Chore(chore) => {
-                let every = if let Chore::Ack { .. } = chore { ACK_EVERY } else { RELEASE_EVERY };
                 let step = Step::Chore(pair, chore);
-                let at = self.next_multiple(every, self.peeks.partitions.of(step.position()));
+                let at = next_multiple(now, every, self.peeks.partitions, step.position());
                 (step, at)
             }
             Next::Wait(pause) => (Step::Chore(pair, Chore::READ), now + pause),
             Next::Parked => return self.leave_to_peeks(key),
             Next::Nothing => return self.tasks.remove(key),
         };
-        self.tasks.get(key).into_iter().zip([step]).for_each(|(task, step)| task.step = step);
+        (task.step, task.failures) = (step, 0);
         self.tasks.plan(key, at);
     }
 
@@ -113,13 +113,6 @@ impl Courier {
             .want(self.peeks.partitions.of(keys::position(key)), self.now.tick + NO_ROOM_PAUSE);
     }
 
-    /// The partitions take turns.
-    fn next_multiple(&self, every: Duration, partition: PartitionId) -> Instant {
-        let every = every.as_nanos() as u64;
-        let offset = every / u64::from(self.peeks.partitions.count()) * u64::from(partition.0);
-        Instant((self.now.tick.0 + offset + 1).next_multiple_of(every) - offset)
-    }
-
     fn fail(&mut self, partition: PartitionId, keys: &[Bytes], error: &EntityError) {
         self.failing.entry(partition).or_insert(self.now.tick);
         for key in keys {
@@ -136,25 +129,28 @@ impl Courier {
         }
     }
 
-    fn end_chore(&mut self, key: &Bytes, next: Option<Next>) {
+    fn end_chore(&mut self, key: &Bytes, ended: Ended, stamp: Stamp) {
         let Some(task) = self.tasks.get(key) else { return };
-        let upto = match (&next, &task.step) {
-            (Some(Next::Chore(Chore::Release { upto, .. } | Chore::Close { upto, .. })), _)
-            | (
-                Some(Next::Nothing),
-                Step::Chore(_, Chore::Ack { upto, .. } | Chore::Close { upto, .. }),
-            ) => *upto,
-            (Some(Next::Nothing), _) => Stamp::ZERO,
+        let (Step::Chore(_, chore), Ended::AsUsual | Ended::With(_)) = (&task.step, &ended) else {
+            return self.try_again(key);
+        };
+        let next = match ended {
+            Ended::With(next) => next,
+            _ => chore.usual_next(stamp).map_or(Next::Nothing, Next::Chore),
+        };
+        let upto = match (&next, chore) {
+            (Next::Chore(Chore::Release { upto, .. } | Chore::Close { upto, .. }), _)
+            | (Next::Nothing, Chore::Ack { upto, .. } | Chore::Close { upto, .. }) => *upto,
+            (Next::Nothing, _) => Stamp::ZERO,
             _ => Stamp::LIMIT,
         };
         match next {
-            None => self.try_again(key),
             // A message was announced after the chore had run.
-            Some(_) if task.heard > upto => self.go_on(key, Next::Wait(Duration::ZERO)),
-            Some(Next::Wait(pause)) if pause > RETRY_MAX && self.tasks.is_crowded(key) => {
+            _ if task.heard > upto => self.go_on(key, Next::Wait(Duration::ZERO)),
+            Next::Wait(pause) if pause > RETRY_MAX && self.tasks.is_crowded(key) => {
                 self.leave_to_peeks(key)
             }
-            Some(next) => self.go_on(key, next),
+            next => self.go_on(key, next),
         }
     }
 
@@ -237,4 +233,11 @@ impl Courier {
         self.go_on(key, Next::Chore(chore));
         at.into_iter().for_each(|at| self.tasks.plan(key, at));
     }
+}
+
+/// The next turn of the partition with `position`. Each has one in `every`.
+fn next_multiple(now: Instant, every: Duration, partitions: Partitions, position: Key) -> Instant {
+    let every = every.as_nanos() as u64;
+    let offset = every / u64::from(partitions.count()) * u64::from(partitions.of(position).0);
+    Instant((now.0 + offset + 1).next_multiple_of(every) - offset)
 }

@@ -93,6 +93,11 @@ impl Tasks {
         class.is_some_and(|class| self.counts[class] > TASKS_MAX[class] / 2)
     }
 
+    /// The same for channels.
+    pub fn is_crowded_with_channels(&self) -> bool {
+        self.counts[0] > TASKS_MAX[0] / 2
+    }
+
     /// Adds a task under a new key. Returns whether there was room.
     pub fn add(&mut self, key: &[u8], step: Step, at: Instant) -> bool {
         let class = step.class();
