@@ -1,4 +1,5 @@
 //! Auctions that close by themselves. The winner's wallet pays the seller's, and the world is told.
+//! Its subscribers need the feature `pubsub` of `peer-ring-entities`.
 
 use peer_ring_entities::prelude::*;
 
