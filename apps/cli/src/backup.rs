@@ -55,7 +55,8 @@ Examples:
 pub struct BackupArgs {
     /// The file to write.
     file: PathBuf,
-    /// Copy only the partitions that this node owns. The node may be down.
+    /// Copy only the partitions that this node owns. The node may be down. Unless it owns all, the
+    /// other apps are left out.
     #[arg(long, value_name = "NAME")]
     node: Option<String>,
     /// Leave out this namespace, such as a cache or one that the user may not read. May be repeated.
@@ -157,6 +158,11 @@ async fn choose_apps(
     let BackupArgs { no_snapshot, skip_app, remote, .. } = options;
     let contents = if *no_snapshot { None } else { remote.contents_if_any().await? };
     let Some(contents) = contents else {
+        if !has_store && *no_snapshot {
+            return Err(
+                anyhow!("--no-snapshot copies only the store, which this node lacks").into()
+            );
+        }
         if !has_store {
             return Err(remote.without_backups());
         }
@@ -168,8 +174,8 @@ async fn choose_apps(
     let (apps, forbidden) = apps_of(contents, has_store, skip_app).or_exit(Exit::Usage)?;
     for name in forbidden {
         let why = format!("this user lacks the right read:{name}");
-        // A user who may read only the store can still back that up.
-        if !has_store {
+        // A user who may read only the store can back that up beside the apps that earlier releases had.
+        if !has_store || name == "entities" {
             return Err(anyhow!("app {name}: {why}; --skip-app {name} leaves it out").into());
         }
         complain(format_args!("leaving out app {name}: {why}"));

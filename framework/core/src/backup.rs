@@ -25,6 +25,9 @@
 //! A **gate** is a record that says that an app is being restored in a partition (`replica/restoring.rs`). All gates are
 //! closed before the first record is loaded, and opened after the last. Its key is [`APP`], the app's id, and the partition's
 //! first position. Its value names the restore. All are big-endian.
+//!
+//! A split would leave the gate to only one of the parts, so a change of partitions waits for a restore. A snapshot of an app
+//! behind a closed gate cannot be read.
 
 mod barrier;
 mod page;
@@ -170,6 +173,9 @@ pub enum Lost {
     /// The gate is not that of this restore.
     #[error("another restore of this app has begun")]
     Gate,
+    /// The snapshot has found the app's gate closed.
+    #[error("it is being restored, or its restore was interrupted and must be run again")]
+    Restoring,
 }
 
 impl Command {

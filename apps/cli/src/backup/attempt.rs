@@ -19,7 +19,7 @@ use super::progress::BackupProgress;
 use super::remote::{BEGIN_AGAIN, REQUESTS_MAX, Rejected};
 use super::snapshot::SnapshotReader;
 use super::{BackupArgs, is_among};
-use crate::exit::CommandFailure;
+use crate::exit::{CommandFailure, complain};
 
 /// How an attempt is made.
 pub struct Attempt<'a> {
@@ -46,6 +46,9 @@ impl<'a> Attempt<'a> {
         let began_at_ms = u64::try_from(UNIX_EPOCH.elapsed()?.as_millis())?;
         let ring = remote.ring().await?;
         let partitions = partitions(&ring, node.as_deref())?;
+        if partitions.len() < ring.owners.len() {
+            self.leave_out_apps()?;
+        }
         let header =
             BackupHeader { cluster: ring.cluster.clone(), node: node.clone(), began_at_ms };
         let (output, agreed) = match self.apps.clone() {
@@ -67,6 +70,16 @@ impl<'a> Attempt<'a> {
             );
         }
         Ok(Written { counts: output.finish()?, partitions: (partitions.len(), ring.owners.len()) })
+    }
+
+    fn leave_out_apps(&mut self) -> Result<(), CommandFailure> {
+        let why = "an app is restored as a whole, and that node owns only a part";
+        if !self.has_store {
+            return Err(anyhow!("{why}; leave out --node").into());
+        }
+        let names = self.apps.iter_mut().flat_map(std::mem::take);
+        names.for_each(|name| complain(format_args!("leaving out app {name}: {why}")));
+        Ok(())
     }
 
     /// Begins the file with a snapshot. Returns it, and the namespaces that it has.

@@ -109,7 +109,8 @@ impl SnapshotReader<'_> {
             while let Some(from) = next {
                 let page =
                     |it: Bytes| decode::<RawPage>(&it).ok().filter(|it| unpack(&it.0).is_some());
-                let (records, rest) = self.remote.ask("POST", &path, &from, page).await?;
+                let read = self.remote.ask("POST", &path, &from, page).await;
+                let (records, rest) = read.map_err(|it| it.context(format!("app {app}")))?;
                 to.records(&AppBlock { app: app.clone(), partition, records })?;
                 next = rest;
             }

@@ -97,10 +97,6 @@ impl BackupSummary {
         for name in skipped.iter().chain(replaced) {
             ensure!(self.apps().contains(name), "the backup has no app {name}");
         }
-        ensure!(
-            replaced.is_empty() || self.header.node.is_none(),
-            "the backup of one node cannot replace all records of an app"
-        );
         Ok(())
     }
 

@@ -224,7 +224,8 @@ fn the_backup_of_a_node_holds_the_keys_that_it_owns() {
     let (backup, mut entries) = (Backup::new(), numbered(100));
     Backup::of(&entries).expect("restore", cluster.http(0), 0, "restored 100 keys");
     backup.expect("backup --node n9", cluster.http(0), 1, "n9 is not a member");
-    backup.expect("backup --node n2", cluster.http(0), 0, "4 of 8 partitions");
+    backup.expect("backup --node n2", cluster.http(0), 0, "leaving out app limiter");
+    backup.expect("backup --node n2 --overwrite", cluster.http(0), 0, "4 of 8 partitions");
     let mut client = cluster.client(0);
     entries.retain(|entry| {
         let owners = client.get(&format!("/v1/ring/owners/{}", entry.key.escape_ascii()));

@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 use std::{fs, thread};
 
 use peer_ring::{App, Key, Plan, Records, Wall};
@@ -15,6 +16,7 @@ use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
 use crate::backup::{Backup, cluster_of};
+use crate::harness::binary;
 use crate::harness::growing::Growing;
 
 const IN_2100: u64 = 4_102_444_800_000;
@@ -242,4 +244,29 @@ fn an_interrupted_restore_shows_to_its_app_and_is_run_again_without_a_flag() {
     backup.expect("restore", desk.http, 0, "app notes: 1 record");
     assert!(desk.has::<true>("saved") && !desk.has::<true>("later"));
     assert_eq!(step("clear"), 409);
+}
+
+#[test]
+fn neither_a_backup_nor_a_split_takes_an_app_that_is_half_restored() {
+    let (desk, backup) = (Desk::start(1), Backup::new());
+    let names = || (0..20).map(|it| format!("note{it}"));
+    names().for_each(|name| _ = desk.ask::<true>(Note::Put(name)));
+    backup.expect("backup", desk.http, 0, "20 records");
+    backup.expect("backup --overwrite --no-snapshot", desk.http, 1, "copies only the store");
+    let mut client = Client::new(desk.http);
+    until("the gate is closed", PATIENCE, || {
+        client.post("/v1/backup/restores/7/0/1/notes/replace", "").unwrap().status == 200
+    });
+    backup.expect("backup --overwrite", desk.http, 1, "app notes: it is being restored");
+
+    let address = desk.http.to_string();
+    let split = binary::start(&["ring", "apply", "--partitions", "4", "--address", &address], &[]);
+    let mut ring = || client.get("/v1/ring").unwrap().json();
+    until("the split is ordered", PATIENCE, || !ring()["goal"].is_null());
+    thread::sleep(Duration::from_secs(2));
+    assert!(names().all(|name| desk.ask::<true>(Note::Get(name)).1));
+    backup.expect("restore --skip-app scraps", desk.http, 0, "app notes: 20 records");
+    until("it is split", 2 * PATIENCE, || ring()["owners"].as_array().unwrap().len() == 4);
+    assert!(names().all(|name| desk.has::<true>(&name)));
+    assert_eq!(split.ended(PATIENCE).0, Some(0));
 }

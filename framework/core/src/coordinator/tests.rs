@@ -318,9 +318,9 @@ fn nothing_is_coordinated_before_there_is_a_ring() {
 #[test]
 fn an_app_that_does_not_run_here_is_unknown() {
     let mut world = World::primary();
-    let ask = Ask { app: AppId(1), ..sample::ask(Plan::write(3, 2), &set("k", 1)) };
+    let ask = Ask { app: AppId(2), ..sample::ask(Plan::write(3, 2), &set("k", 1)) };
     world.tell(In::Ask { caller: CallerId(1), ask });
-    assert_eq!(world.reply(), Some(&Err(Failure::UnknownApp { app: 1 })));
+    assert_eq!(world.reply(), Some(&Err(Failure::UnknownApp { app: 2 })));
 }
 
 #[test]

@@ -1,5 +1,5 @@
 //! When the replicas of a shard sort their records for other partitions, or gather them after a merge: in short turns,
-//! one replica after the other. The switch waits for the sorting.
+//! one replica after the other. The switch waits for the sorting, and that for a [restore](crate::backup).
 
 use std::time::Duration;
 
@@ -13,6 +13,8 @@ use crate::table::memory::Grid;
 /// The records that one turn moves, and the pause for clients before the next.
 const TURN_RECORDS_MAX: usize = 1_024;
 const TURN_PAUSE: Duration = Duration::from_millis(2);
+/// How often a pass looks whether a restore is over.
+const RESTORE_PAUSE: Duration = Duration::from_millis(500);
 
 /// A pass over the replicas. Each ring begins one.
 #[derive(Default)]
@@ -43,6 +45,10 @@ impl Repartitioning {
         let (own, next) = (replicas.partitions(), ring.and_then(Ring::next_partitions));
         let mut budget = TURN_RECORDS_MAX;
         for (partition, store) in own.iter().zip(replicas.slots_mut()).skip(self.sorting.done) {
+            if next.is_some() && store.as_ref().is_some_and(|it| it.remembers_restore(now)) {
+                self.sorting.at = Some(now.tick + RESTORE_PAUSE);
+                return false;
+            }
             if let Some(store) = store
                 && (store.table().is_parted()
                     || next.is_some() && !store.table().stats().is_empty())
@@ -59,8 +65,10 @@ impl Repartitioning {
         true
     }
 
-    /// Whether the next switch of `ring` would find records that are not sorted.
-    pub fn is_sorting(&self, ring: Option<&Ring>) -> bool {
-        self.sorting.at.is_some() && ring.is_some_and(|it| it.next_partitions().is_some())
+    /// Whether the next switch of `ring` would find records that are not sorted, or a restore.
+    pub fn holds_up(&self, ring: Option<&Ring>, replicas: &LocalReplicas) -> bool {
+        // A gate may be closed after the pass, by one of the last changes before the pause.
+        ring.is_some_and(|it| it.next_partitions().is_some())
+            && (self.sorting.at.is_some() || replicas.stores().any(|it| it.is_restoring()))
     }
 }

@@ -228,11 +228,15 @@ impl ReplicaStore {
             let register = (n, self.promised(n));
             self.cuts.find(now, id, register).is_ok()
         });
-        let register = (n, self.promised(n));
+        let (register, gate) = ((n, self.promised(n)), self.gate_key(AppId(range.app)));
         let cut = match self.cuts.find(now, id, register) {
             Ok(cut) => cut,
             Err(lost) => return Ok(Err(lost)),
         };
+        let old_gate = cut.old.get(&gate[..]).map(|it| it.as_ref().map(|it| it.view().into()));
+        if old_gate.unwrap_or_else(|| self.table.get(&gate)).is_some_and(|it| it.value.is_some()) {
+            return Ok(Err(Lost::Restoring));
+        }
         let from = table_key(AppId(range.app), &range.from);
         let mut page = CutPage::new(range, now.wall);
         let mut old = cut.old.range(from.clone()..).peekable();

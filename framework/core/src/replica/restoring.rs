@@ -1,6 +1,7 @@
 //! A proposer's steps of a [restore](crate::backup): the gate, and the records that are deleted and loaded behind it.
 
 use std::ops::{Bound, ControlFlow};
+use std::time::Duration;
 
 use bytes::Bytes;
 
@@ -12,9 +13,34 @@ use crate::record::Version;
 use crate::refusal::Refusal;
 use crate::replica::page::Page;
 use crate::replica::{NotDone, ReplicaStore, Room};
+use crate::table::HeldRecord;
 use crate::table::page_size::{PAGE_BYTES_MAX, PAGE_RECORDS_MAX};
 
+/// For so long after a restore, no change of partitions makes [`Records::restored_at`] forget it.
+const REMEMBERED_FOR: Duration = Duration::from_secs(10);
+
 impl ReplicaStore {
+    /// Whether the gate of any app is closed.
+    pub(crate) fn is_restoring(&self) -> bool {
+        self.gates().any(|it| it.value.is_some())
+    }
+
+    /// Whether that is so, or has just been.
+    pub(crate) fn remembers_restore(&self, now: Now) -> bool {
+        let is_recent =
+            |it: HeldRecord<'_>| now.wall < it.freshness.version.stamp.wall().after(REMEMBERED_FOR);
+        self.is_restoring() || self.gates().any(is_recent)
+    }
+
+    fn gates(&self) -> impl Iterator<Item = HeldRecord<'_>> {
+        self.apps.names().filter_map(|name| self.table.get(&self.gate_key(AppId::of(name))))
+    }
+
+    pub(super) fn gate_key(&self, app: AppId) -> [u8; 16] {
+        let (partition, partitions) = self.place.partition_among();
+        gate_key(app, partitions.start(partition).position())
+    }
+
     /// Whether `app` has a live record.
     pub(super) fn has_records(&self, now: Now, app: AppId) -> bool {
         let mut has_any = false;
@@ -34,16 +60,9 @@ impl ReplicaStore {
         step: Step,
     ) -> Result<Result<Reply, Lost>, NotDone> {
         self.apps.get(app).ok_or(Refusal::UnknownApp)?;
-        let (partition, partitions) = self.place.partition_among();
-        let own = gate_key(app, partitions.start(partition).position());
-        // A merge of partitions leaves several.
-        let mut gates = Vec::new();
-        self.scan_live(now, &own[..2 * size_of::<AppId>()], b"", |key| {
-            gates.push(Bytes::copy_from_slice(key));
-            ControlFlow::Continue(())
-        });
-        let gate =
-            Page::of(self.table.as_ref(), [own.to_vec().into()].into_iter()).into_records()?;
+        let own = Bytes::copy_from_slice(&self.gate_key(app));
+        let gate = Page::of(self.table.as_ref(), [own.clone()].into_iter()).into_records()?;
+        let is_closed = gate.iter().any(|it| it.record.value.is_some());
         let is_own = gate.iter().any(|it| it.record.value.as_deref() == Some(&id.to_be_bytes()));
         let mut reply = Reply::Done;
         match step {
@@ -53,11 +72,11 @@ impl ReplicaStore {
             }
             Step::Survey | Step::Close { .. } => {
                 let has_records = self.has_records(now, app);
-                reply = Reply::Found { has_records, is_closed: !gates.is_empty() };
+                reply = Reply::Found { has_records, is_closed };
             }
-            Step::Open if gates.is_empty() => {}
+            Step::Open if !is_closed => {}
             _ if !is_own => return Ok(Err(Lost::Gate)),
-            Step::Open => self.delete_all(now, (APP, version), &gates),
+            Step::Open => self.delete_all(now, (APP, version), &[own]),
             Step::Clear(from) => {
                 let (mut keys, mut bytes, mut next) = (Vec::new(), 0, None);
                 self.scan_live(now, &table_key(app, b""), &from, |key| {

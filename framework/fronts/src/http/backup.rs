@@ -9,7 +9,7 @@
 //! | `POST /snapshots/{id}/{partition}/apps/{app}` | the lowest key | a [`RawPage`](peer_ring::backup::RawPage) in postcard |
 //! | `POST /restores/{id}/{partition}/{partitions}/{app}/{step}` | packed records, for `load` | [`Found`] |
 //!
-//! The status 409 says that the snapshot or the restore must begin again, and 501 that a node is of an earlier release.
+//! The status 409 says that the snapshot or the restore cannot go on, and 501 that a node is of an earlier release.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -159,6 +159,7 @@ impl From<BackupError> for HttpError {
             }
             BackupError::Failed(failure) => return failure.into(),
             BackupError::Lost(Lost::Late) => (StatusCode::CONFLICT, "snapshot_late"),
+            BackupError::Lost(Lost::Restoring) => (StatusCode::CONFLICT, "restoring"),
             BackupError::Lost(_) => (StatusCode::CONFLICT, "begin_again"),
             _ => return Self::UNKNOWN_ROUTE,
         };

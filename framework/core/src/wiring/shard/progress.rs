@@ -73,7 +73,7 @@ impl Shard {
             progress.bytes += replica.stats().bytes;
             progress.is_lagging |= replica.is_lagging();
         }
-        progress.is_lagging |= self.repartitioning.is_sorting(self.ring.as_deref());
+        progress.is_lagging |= self.repartitioning.holds_up(self.ring.as_deref(), &self.replicas);
         let cached_bytes = self.persistence.has_cache().then(|| self.persistence.cached_bytes());
         progress.memory = self.memory.capacity(cached_bytes);
         progress.has_too_many_tombstones = self.memory.has_too_many_tombstones();
