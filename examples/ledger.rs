@@ -2,9 +2,8 @@
 //!
 //! The outside bank is the file that `LEDGER_PAYOUTS` names. It may get a line twice, with the same id.
 
-use std::io::Write;
-
 use peer_ring_entities::prelude::*;
+use tokio::io::AsyncWriteExt;
 
 #[derive(Clone, Default, Serialize, Deserialize)]
 struct Account {
@@ -80,8 +79,9 @@ impl Account {
 fn main() -> ExitCode {
     let pay_out = async |id: EffectId, Payout { account, amount }| {
         let path = std::env::var("LEDGER_PAYOUTS")?;
-        let mut file = std::fs::File::options().create(true).append(true).open(path)?;
-        file.write_all(format!("{id} {amount}\n").as_bytes())?;
+        let mut file = tokio::fs::File::options().create(true).append(true).open(path).await?;
+        file.write_all(format!("{id} {amount}\n").as_bytes()).await?;
+        file.flush().await?;
         Ok(Account::at(account).confirm(amount))
     };
     Server::new().entities(Entities::new("ledger").with::<Account>()).effect(pay_out).main()

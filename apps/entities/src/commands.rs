@@ -11,7 +11,7 @@ use peer_ring_server::table::TextTable;
 use peer_ring_server::utc::Utc;
 use peer_ring_server::whom::{NodeAddressArgs, NodeQueryArgs, read, runtime};
 
-use crate::admin::{EntityReport, MendOrder, Mended, PREFIX, ParkedReport};
+use crate::admin::{EntityReport, MendOrder, Mended, PREFIX, ParkedItem, ParkedReport};
 
 /// The most ids in one request, so that each ends within a client's timeout.
 const IDS_MAX: usize = 5_000;
@@ -35,7 +35,7 @@ pub(crate) enum EntityCommand {
         #[command(flatten)]
         query: NodeQueryArgs,
     },
-    /// Lists what is parked, and the messages and effects that are still being retried.
+    /// Lists what is parked, and what is still being retried.
     Parked(NodeQueryArgs),
     /// Tries items of that list now, with a new count of attempts.
     Retry(Chosen),
@@ -48,7 +48,7 @@ pub(crate) struct Chosen {
     /// Ids that `entity parked` shows.
     #[arg(value_name = "ID", required_unless_present = "all", conflicts_with = "all")]
     ids: Vec<String>,
-    /// All that is parked, but not what is still being retried.
+    /// All of that list. `discard` spares what is still being retried.
     #[arg(long)]
     all: bool,
     #[command(flatten)]
@@ -108,7 +108,8 @@ async fn mend(action: Mend, Chosen { mut ids, all, whom }: Chosen) -> Result<Exi
     if all {
         let ParkedReport { items, partitions_missing } =
             read(&whom.get(&format!("{PREFIX}/parked")).await?)?;
-        ids = items.into_iter().filter(|it| it.pending.next_at.is_none()).map(|it| it.id).collect();
+        let is_meant = |it: &ParkedItem| action == Mend::Retry || it.pending.next_at.is_none();
+        ids = items.into_iter().filter(is_meant).map(|it| it.id).collect();
         missing = partitions_missing;
     }
     let mut done = std::collections::BTreeSet::new();

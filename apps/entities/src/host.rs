@@ -6,15 +6,17 @@ use std::task::Waker;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use futures::FutureExt;
 use futures::future::BoxFuture;
+use futures::{FutureExt, StreamExt, stream};
 use peer_ring::{Callers, Handle, ServiceHandle};
 use peer_ring_core::panic::text_of;
-use peer_ring_entities_core::EntityApp;
-use peer_ring_entities_core::internal::{Courier, CourierSettings, Event, Request, StartedEffect};
+use peer_ring_entities_core::internal::{
+    Courier, CourierSettings, Event, Letter, Outcome, Request, StartedEffect,
+};
+use peer_ring_entities_core::{EffectId, EntityApp};
 use peer_ring_server::{Problems, Section};
 use serde::{Deserialize, Serialize};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 use tokio::task::{LocalSet, spawn_local};
 use tokio::time::{sleep, timeout};
 
@@ -45,10 +47,16 @@ pub struct RunningCourier(ServiceHandle<Courier, Events>);
 /// Publishes on a topic, and returns whether the node has pub/sub.
 pub(crate) type Publish = Arc<dyn Fn(String, Bytes) -> BoxFuture<'static, bool> + Send + Sync>;
 
+/// A topic, and JSON.
+type Published = (String, Bytes);
+
+/// An effect, and who waits for its outcome.
+type Attempt = (EffectId, Letter, oneshot::Sender<Outcome>);
+
 /// Takes the courier's events, under its lock.
 pub(crate) struct Events {
     /// `None` once the node has stopped.
-    queues: Option<(mpsc::UnboundedSender<StartedEffect>, mpsc::Sender<(String, Bytes)>)>,
+    queues: Option<(mpsc::UnboundedSender<StartedEffect>, mpsc::Sender<Published>)>,
     pub delays: Delays,
     pub unpublished: u64,
     warned_at: Option<Instant>,
@@ -95,12 +103,12 @@ impl RunningCourier {
             registry.register_collector(Box::new(CourierMetrics(courier.clone())))
         });
         handle.spawn(move || pass_on(to_publish, publish));
-        let (runtime, own) =
-            (tokio::runtime::Builder::new_current_thread().enable_all().build()?, courier.clone());
+        let (begun, to_begin) = mpsc::channel(settings.effects_max.max(1));
+        let own = courier.clone();
+        handle.spawn(move || supervise(to_run, begun, limit, own));
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let thread = std::thread::Builder::new().name("effects".to_owned());
-        thread.spawn(move || {
-            LocalSet::new().block_on(&runtime, run_effects(to_run, effects, limit, own))
-        })?;
+        thread.spawn(move || LocalSet::new().block_on(&runtime, run_effects(to_begin, effects)))?;
         Ok(Self(courier))
     }
 
@@ -113,27 +121,43 @@ impl RunningCourier {
     }
 }
 
-async fn run_effects(
+/// Ends each attempt in time. It has another thread than the functions, which may block theirs.
+async fn supervise(
     mut to_run: mpsc::UnboundedReceiver<StartedEffect>,
-    effects: Effects,
+    begun: mpsc::Sender<Attempt>,
     limit: Duration,
     courier: ServiceHandle<Courier, Events>,
 ) {
-    while let Some(StartedEffect { ticket, id, letter, .. }) = to_run.recv().await {
-        let (attempt, courier) =
-            (AssertUnwindSafe(effects.run(id, letter)).catch_unwind(), courier.clone());
+    let each = async |StartedEffect { ticket, id, letter, .. }| {
+        let (reply, outcome) = oneshot::channel();
+        let attempt = async {
+            begun.send((id, letter, reply)).await.ok()?;
+            outcome.await.ok()
+        };
+        let outcome = timeout(limit, attempt).await.ok().flatten();
+        let late = || Err(format!("its function has not returned within {limit:?}"));
+        courier.tell(Request::Finished(ticket, outcome.unwrap_or_else(late)));
+    };
+    stream::poll_fn(|cx| to_run.poll_recv(cx)).for_each_concurrent(None, each).await;
+}
+
+async fn run_effects(mut to_begin: mpsc::Receiver<Attempt>, effects: Effects) {
+    while let Some((id, letter, mut reply)) = to_begin.recv().await {
+        let attempt = AssertUnwindSafe(effects.run(id, letter)).catch_unwind();
         spawn_local(async move {
-            let outcome = match timeout(limit, attempt).await {
-                Ok(Ok(outcome)) => outcome,
-                Ok(Err(panic)) => Err(format!("its function panicked: {}", text_of(&*panic))),
-                Err(_) => Err(format!("its function has not returned within {limit:?}")),
+            let outcome = tokio::select! {
+                biased;
+                () = reply.closed() => return,
+                outcome = attempt => outcome,
             };
-            courier.tell(Request::Finished(ticket, outcome));
+            _ = reply.send(outcome.unwrap_or_else(|panic| {
+                Err(format!("its function panicked: {}", text_of(&*panic)))
+            }));
         });
     }
 }
 
-async fn pass_on(mut to_publish: mpsc::Receiver<(String, Bytes)>, publish: Publish) {
+async fn pass_on(mut to_publish: mpsc::Receiver<Published>, publish: Publish) {
     let mut has_warned = false;
     while let Some((topic, json)) = to_publish.recv().await {
         if !publish(topic, json).await && !std::mem::replace(&mut has_warned, true) {

@@ -37,6 +37,7 @@ impl Collector for CourierMetrics {
         let (counts, (backlog, parked)) = (courier.counts(), courier.backlog_and_parked());
         let (running, awaits_upgrade) =
             (courier.effects_running() as u64, courier.awaits_upgrade().into());
+        let is_restoring = courier.is_restoring().into();
         drop(hosted);
         for (name, help, value) in [
             ("entity_messages", "Messages that this node has delivered.", counts.messages),
@@ -74,6 +75,7 @@ impl Collector for CourierMetrics {
                 "1 while a new version of an entity type waits for some member.",
                 awaits_upgrade,
             ),
+            ("entity_restoring", "1 while a restore is under way or interrupted.", is_restoring),
         ] {
             encoder.encode_descriptor(name, help, None, MetricType::Gauge)?.encode_gauge(&value)?;
         }

@@ -262,7 +262,8 @@ impl Subject for EntitySubject {
             if let (Stored::State(of), Some(value)) = (stored, &record.value)
                 && let Err(why) = self.app.entities().check_state(&of.kind, value)
             {
-                return Err(Violation::new("invalid", format!("{of}: {why}")));
+                let text = format!("{of} has written a state that it cannot read: {why}");
+                return Err(Violation::new("invalid", text));
             }
         }
         if has_lost {

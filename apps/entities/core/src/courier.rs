@@ -128,6 +128,7 @@ pub struct Courier {
     effects_running: usize,
     effects_waiting: VecDeque<Bytes>,
     holds_timers: bool,
+    is_restoring: bool,
     counts: Counts,
 }
 
@@ -158,6 +159,7 @@ impl Courier {
             effects_running: 0,
             effects_waiting: VecDeque::new(),
             holds_timers: false,
+            is_restoring: false,
             counts: Counts::default(),
         }
     }
@@ -172,6 +174,12 @@ impl Courier {
     #[must_use]
     pub fn awaits_upgrade(&self) -> bool {
         self.versions.is_pending()
+    }
+
+    /// Whether its last look has found a restore.
+    #[must_use]
+    pub fn is_restoring(&self) -> bool {
+        self.is_restoring
     }
 
     /// What it has done.

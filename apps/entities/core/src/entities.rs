@@ -13,6 +13,9 @@ use crate::error::EntityError;
 use crate::keys::Address;
 use crate::records::{Letter, StateRecord};
 
+/// An encoded state, if the entity has one.
+type StateBytes<'s> = Option<Cow<'s, [u8]>>;
+
 /// The entity types of a program. The server and the simulator take the same value.
 #[derive(Clone)]
 #[must_use]
@@ -115,7 +118,7 @@ impl Entities {
         kind: &str,
         stored: Option<&StateRecord<'s>>,
         agreed: u16,
-    ) -> Result<(&Version, Option<Cow<'s, [u8]>>), EntityError> {
+    ) -> Result<(&Version, StateBytes<'s>), EntityError> {
         let all = self.versions_of(kind)?;
         let agreed = all.iter().rposition(|it| it.number <= agreed).unwrap_or(0);
         let Some(StateRecord { version, state, .. }) = stored else {

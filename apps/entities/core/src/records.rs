@@ -111,7 +111,7 @@ pub(crate) struct Writes(Vec<(Vec<u8>, Option<Bytes>, Option<Wall>)>);
 /// How often something is tried.
 pub(crate) struct Retries {
     first: Duration,
-    longest: Duration,
+    pub longest: Duration,
     failures_max: u32,
 }
 

@@ -31,7 +31,7 @@ fn a_mistake_gets_a_clear_error_and_changes_nothing() {
         ("a/add", json!({"note": 1}), 400, "bad_arguments", "expected a string"),
         ("a/add", json!({"note": "n", "nite": 1}), 400, "bad_arguments", "unknown field `nite`"),
         (&long, json!({"note": "n"}), 400, "invalid", "513 bytes"),
-        ("a/send", json!({"to": "", "notes": ["n"]}), 400, "invalid", "id has 0 bytes"),
+        ("a/send", json!({"to": "", "notes": ["n"]}), 400, "bad_arguments", "id has 0 bytes"),
         ("a/later", json!({"name": "", "in_ms": 0, "note": "n"}), 400, "invalid", "timer's name"),
         ("a/add", json!({"note": "n".repeat(300_000)}), 413, "too_large", "a message has"),
         ("a/grow", json!({"bytes": 1 << 20, "told": "b"}), 413, "too_large", "the state has"),

@@ -1,5 +1,7 @@
 //! What fails, and what an operator does about it.
 
+use std::sync::Mutex;
+
 use peer_ring_entities::prelude::*;
 use peer_ring_testkit::http::Client;
 use peer_ring_testkit::{PATIENCE, until};
@@ -57,6 +59,7 @@ fn a_parked_timer_is_retried_and_stops_no_other() {
     POISON.lock().unwrap().insert("nightshade".into());
     shop.post("a/later", json!({"name": "bad", "in_ms": 0, "note": "nightshade"}));
     shop.post("a/later", json!({"name": "good", "in_ms": 10, "note": "good"}));
+    listed(&mut shop, |it| it["next_at_ms"].is_u64());
     let item = listed(&mut shop, is_parked);
     assert_eq!(
         (&item["what"], &item["name"], shop.notes("a")),
@@ -85,7 +88,7 @@ fn effects_are_bounded_in_number_and_time() {
         ("PEER_RING_ENTITIES_EFFECTS_MAX", "2"),
         ("PEER_RING_ENTITIES_EFFECT_TIMEOUT_MS", "500ms"),
     ];
-    let never = async |_, _: crate::shop::Print| Ok(std::future::pending::<()>().await);
+    let never = async |_, _: crate::shop::Print| std::future::pending::<Result<(), _>>().await;
     let mut shop = Shop::run(
         Shop::configure(Server::new(), &settings).entities(crate::shop::shop()).effect(never),
     );
@@ -98,6 +101,33 @@ fn effects_are_bounded_in_number_and_time() {
         shop.admin("parked")["items"][0]["error"],
         "its function has not returned within 500ms"
     );
+}
+
+#[test]
+fn an_effect_that_blocks_its_thread_is_listed() {
+    static HELD: Mutex<()> = Mutex::new(());
+    let _held = HELD.lock().unwrap();
+    let blocking = async |_, _: crate::shop::Print| HELD.lock().map(drop).or(Ok(()));
+    let settings = [("PEER_RING_ENTITIES_EFFECT_TIMEOUT_MS", "100ms")];
+    let mut shop = Shop::run(
+        Shop::configure(Server::new(), &settings).entities(crate::shop::shop()).effect(blocking),
+    );
+    shop.post("a/print", json!({"note": "n"}));
+    listed(&mut shop, |it| it["error"] == "its function has not returned within 100ms");
+}
+
+#[test]
+fn a_restore_refuses_calls_and_is_a_metric() {
+    let mut shop = Shop::start();
+    shop.post("a/later", json!({"name": "soon", "in_ms": 2_000, "note": "n"}));
+    for partition in 0..4 {
+        let path = format!("/v1/backup/restores/7/{partition}/4/entities/replace");
+        until("the gate is closed", PATIENCE, || {
+            shop.client.post(&path, "").unwrap().status == 200
+        });
+    }
+    assert_eq!(shop.notes("a")["error"]["code"], "restoring");
+    until("it is a metric", PATIENCE, || shop.metric("restoring") == 1);
 }
 
 #[test]

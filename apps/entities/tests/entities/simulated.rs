@@ -95,9 +95,10 @@ impl Careless {
 #[test]
 fn a_state_that_cannot_be_read_again_and_a_type_that_was_not_added_are_found() {
     let at = || Careless::at("a");
-    for (call, words) in
-        [(AnyCall::from(at().touch()), "expected u8"), (at().wind().into(), "`Entities::with`")]
-    {
+    for (call, words) in [
+        (AnyCall::from(at().touch()), "that it cannot read"),
+        (at().wind().into(), "`Entities::with`"),
+    ] {
         let campaign = Simulation::new(1).entities(Entities::new("all").with::<Careless>());
         let found = campaign.workload(move |_| call.clone()).find().unwrap();
         assert!(found.violation.checker == "invalid", "{found}");

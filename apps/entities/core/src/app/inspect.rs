@@ -14,7 +14,7 @@ use crate::app::peek::keys;
 use crate::codec;
 use crate::error::EntityError;
 use crate::keys::{Address, CHANNELS, EFFECTS, JobName, Stored, TIMERS, jobs_from};
-use crate::records::{Channel, Job, Letter, PARKED, StateRecord, Trouble, load, write};
+use crate::records::{Channel, Job, Letter, PARKED, Retries, StateRecord, Trouble, load, write};
 
 /// The most items of each kind in one reply.
 const ITEMS_MAX: usize = 1_000;
@@ -82,11 +82,14 @@ pub(super) fn show(records: &mut Records<'_>, entity: &Address) -> Result<Shown,
     })
 }
 
-/// The channels and effects that have failed, and the timers that are parked.
+/// The channels, effects and timers that have failed.
 pub(super) fn stuck(records: &mut Records<'_>) -> Result<Vec<Stuck>, EntityError> {
-    let mut found = Vec::new();
-    for prefix in [CHANNELS, EFFECTS, &jobs_from(TIMERS, PARKED)] {
-        let all = keys(records, Bound::Included(prefix), prefix, SEARCHED_MAX, |_| true);
+    let (mut found, parked) = (Vec::new(), jobs_from(TIMERS, PARKED));
+    // A timer that is still being retried is due soon. Two proposers' clocks may differ.
+    let soon = jobs_from(TIMERS, records.wall().after(2 * Retries::OF_METHODS.longest));
+    for prefix in [CHANNELS, EFFECTS, TIMERS, &parked] {
+        let is_searched = |key: &[u8]| prefix != TIMERS || *key < soon[..];
+        let all = keys(records, Bound::Included(prefix), prefix, SEARCHED_MAX, is_searched);
         found.extend(describe_all(records, &all, |it| it.error.is_some())?);
     }
     Ok(found)

@@ -35,6 +35,7 @@ impl Courier {
             (Some(Asked::Peek(partition)), reply) => {
                 let found = if let Ok(Reply::Peeked(found)) = &reply { Some(found) } else { None };
                 self.peeks_under_way -= 1;
+                self.is_restoring = matches!(reply, Err(EntityError::Restoring));
                 self.peeks.end(self.now, partition, found);
                 found.into_iter().for_each(|found| self.take_peeked(partition, found));
             }
