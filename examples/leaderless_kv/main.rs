@@ -1,6 +1,17 @@
 //! A store without a leader: rendezvous hashing, a quorum clock, and gRPC.
 //!
 //! [The page](README.md) has the files and the services.
+//!
+//! The original's source marks 21 things to fix:
+//!
+//! | what | here |
+//! |---|---|
+//! | the clock: two locks, a broken clock, compare-and-store, going back, a lock on its file (6) | `clock.rs` has one lock and locks its file. It stores only later values, and fails a `Set` that it cannot persist |
+//! | the cluster: where connections live, allocations, a zero clock, "not found" as an answer and as an error, ties (6) | peer-ring's links and versions; `NOT_FOUND` |
+//! | the programs: clean stops, lasting paths, a tidy configuration (4) | SIGTERM drains and closes; both paths are required |
+//! | DNS: expiry, errors (2) | names are resolved every five seconds, and errors logged |
+//! | storage: the size of its log, a check of the key (2) | records have checksums. The log's size is fixed: nothing here depends on it |
+//! | Kubernetes: volumes (1) | the manifest has them |
 
 mod clock;
 mod config;

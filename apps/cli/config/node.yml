@@ -300,6 +300,11 @@ requests:
   inflight_bytes_max: 268435456
   # If a replica is slow, a read is also sent to a spare replica. The delay follows the slow replica's
   # usual latency, within this range. A change goes to another owner after half of the maximum.
+  # At the default, that wait grows with the measured round trips, and up to twofold with the time of
+  # a disk write; any other value is used unchanged. If a disk write takes over 50 ms, set the maximum
+  # to five times a round trip that includes one, or owners outbid a primary that is only slow. The
+  # wait also grows with large records, as if they went twice at 4 MiB/s. Raise the maximum for slower
+  # links, and for those on which about a second's worth of records may queue up.
   hedge_after_min_ms: 5
   hedge_after_max_ms: 250
 

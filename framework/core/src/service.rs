@@ -16,6 +16,14 @@
 //! A **host** runs it: `Builder::service` in production, and `Campaign::service` in the simulator. The host calls
 //! [`Actor::wake`] after each input or batch of inputs, and at the deadline. So a service may queue work in
 //! [`Actor::handle`], and send it together when it is woken.
+//!
+//! - It runs under one lock, on the thread that has the input, and must not block.
+//! - `Handle::start_service` adds one to a running node. `ServiceHandle::call` calls its own methods.
+//! - A node may have several services with different names; a simulated one has up to 32.
+//! - To play a service's callers under faults, keep `Services` in a subject, as
+//!   `sim/queue/src/blocking.rs` does. For several services, use `Services::numbered`.
+//! - `App::ANNOUNCED` or `ANNOUNCED_VALUES` tells the proposer's node that a change has written certain records.
+//! - Without an actor, use `Handle::casts` and `Handle::on_announced`. `Handle::service` holds one value for the whole node.
 
 use bytes::Bytes;
 

@@ -3,6 +3,15 @@
 //! [`Store`] defines the workload and the clusters to draw, and [`check`] verifies the store's
 //! guarantees. [`scene`]s are protocol scenarios in text form. [`planted`] lists the deliberate
 //! bugs that test the simulator itself.
+//!
+//! The store seldom or never reaches these rare branches:
+//!
+//! - `app-panicked`: it does not panic.
+//! - `not-credible`: no clock reaches the year 6429, and checksums catch damaged stamps.
+//! - `counts-for-fewer`: it needs an undeclared replica count, and a silent owner during a recovery.
+//! - `repair-fetched-more`, `read-after-repair`: one read must repair over a page, or a different record at each replica.
+//! - `write-of-later-layout`: the replica refuses the write earlier.
+//! - `answer-over-dead-link`: closed links deliver nothing.
 
 #![deny(missing_docs)]
 

@@ -5,6 +5,10 @@
 //! follows the `testdata` of etcd's raft. A scene has the same outcomes on every [`Stage`]: the
 //! simulator ([`Simulated`]) and the actix runtime.
 //!
+//! `cargo test -p peer-ring --test nodes scenes` compares on actix. Explain every changed outcome in the commit. If actix
+//! differs from the simulator, one of them is wrong. Where an outcome depends on timing, wait longer or use `settle`. The
+//! actix test also runs fifty generated scenarios on both; `STORIES=500` runs more.
+//!
 //! ```
 //! # use peer_ring_sim_kv as peer_ring_sim;
 //! use peer_ring_sim::scene::{Scene, Simulated, play};

@@ -13,6 +13,14 @@ use super::problem::ConfigProblem;
 /// field is an error. A field whose name ends in `_ms` also takes `2s`, and one with `bytes` in its name takes `64MiB`.
 /// Variables and reloads serialise the block and read it back, so a file whose block does not survive that is refused.
 ///
+/// - Under `flatten` and in an internally tagged enum, serde ignores an unknown field, and a number cannot have a unit.
+/// - A variable can set only a field that `--print-config` shows: none inside an option, enum or map entry that is not set,
+///   and none that `skip_serializing_if` leaves out.
+/// - A file that sets a `skip_serializing` field is refused, since a reload would reset it.
+/// - The keys of maps must be text.
+/// - `RELOADED` and `SECRETS` use serde's names, and name an inner field as `mail.password`. If `mail` is a map, the password of
+///   each entry is hidden. If it is a list, the whole list is.
+///
 /// ```
 /// use peer_ring_server::{Problems, Section};
 /// use serde::{Deserialize, Serialize};

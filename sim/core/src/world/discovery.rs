@@ -16,6 +16,13 @@
 //!
 //! Registry clients share `line`, the connection to the backend. Clients that hold a session at a
 //! server also share `tries`.
+//!
+//! The backends leave out:
+//!
+//! - `dns`: addresses, their look-ups, and zone transfers.
+//! - `kubernetes`: label selectors, IPv6, terminating pods that serve, and denied access.
+//! - `swim`: socket buffers, and names that do not resolve. Gossip is faster than by default, and tolerates any clock skew.
+//! - `etcd`, `zookeeper`: leader changes, passwords, and other applications' entries.
 
 mod dns;
 mod kubernetes;

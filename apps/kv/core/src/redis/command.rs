@@ -190,8 +190,8 @@ mod tests {
     fn the_manual_lists_every_command_and_no_other() {
         let page = include_str!("../../../../../docs/redis.md");
         let (_, section) = page.split_once("\n## Redis commands\n").unwrap();
-        let (table, _) = section.split_once("\n### ").unwrap();
-        let listed = table.lines().filter_map(|line| line.strip_prefix("| `")?.split('`').next());
+        let list = section.split("\n\n").find(|paragraph| paragraph.starts_with('`')).unwrap();
+        let listed = list.split('`').skip(1).step_by(2);
         let wanted = |of_collections| {
             let rows = ROWS.iter().filter(move |row| row.kind().is_some() == of_collections);
             rows.map(|row| row.spec.name.to_uppercase()).collect::<Vec<_>>()
