@@ -22,9 +22,9 @@ fn said(arguments: &[&str]) -> Vec<String> {
 #[test]
 fn no_run_breaks_a_claim_and_few_are_excused() {
     let bank = bank::subject();
-    let report = swarm::run(&bank, &Options { seeds: 20, ..Options::default() }, |_| {});
+    let report = swarm::run(&bank, &Options { seeds: 50, ..Options::default() }, |_| {});
     assert!(report.failures.is_empty(), "{:?}", report.failures);
-    assert!(bank.excused() <= 4, "{} of 20 runs are excused", bank.excused());
+    assert!(bank.excused() <= 10, "{} of 50 runs are excused", bank.excused());
 }
 
 #[test]
