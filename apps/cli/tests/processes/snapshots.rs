@@ -171,6 +171,10 @@ struct Desk {
 
 impl Desk {
     fn start(partitions: u32) -> Self {
+        Self::of(Server::new().app(Notes::<true>).app(Notes::<false>), partitions)
+    }
+
+    fn of(server: Server, partitions: u32) -> Self {
         let (folder, runtime) = (tempfile::tempdir().unwrap(), Runtime::new().unwrap());
         let (peers, http, file) = (free_address(), free_address(), folder.path().join("node.yml"));
         let text = format!(
@@ -179,8 +183,7 @@ impl Desk {
              discovery: {{static: {{members: [{{name: n1, address: '{peers}'}}]}}}}"
         );
         fs::write(&file, text).unwrap();
-        let server =
-            Server::new().app(Notes::<true>).app(Notes::<false>).variables(&[]).config(file);
+        let server = server.variables(&[]).config(file);
         let server = runtime.block_on(server.start()).unwrap();
         runtime.block_on(server.ready()).unwrap();
         Self { server, http, runtime, _folder: folder }
@@ -248,7 +251,7 @@ fn an_interrupted_restore_shows_to_its_app_and_is_run_again_without_a_flag() {
 
 #[test]
 fn neither_a_backup_nor_a_split_takes_an_app_that_is_half_restored() {
-    let (desk, backup) = (Desk::start(1), Backup::new());
+    let (desk, backup) = (Desk::of(Server::new().app(Notes::<true>), 1), Backup::new());
     let names = || (0..20).map(|it| format!("note{it}"));
     names().for_each(|name| _ = desk.ask::<true>(Note::Put(name)));
     backup.expect("backup", desk.http, 0, "20 records");
@@ -265,7 +268,7 @@ fn neither_a_backup_nor_a_split_takes_an_app_that_is_half_restored() {
     until("the split is ordered", PATIENCE, || !ring()["goal"].is_null());
     thread::sleep(Duration::from_secs(2));
     assert!(names().all(|name| desk.ask::<true>(Note::Get(name)).1));
-    backup.expect("restore --skip-app scraps", desk.http, 0, "app notes: 20 records");
+    backup.expect("restore", desk.http, 0, "app notes: 20 records");
     until("it is split", 2 * PATIENCE, || ring()["owners"].as_array().unwrap().len() == 4);
     assert!(names().all(|name| desk.has::<true>(&name)));
     assert_eq!(split.ended(PATIENCE).0, Some(0));
