@@ -20,6 +20,8 @@ const AWAITED: Duration = Duration::from_secs(3);
 /// Timers that set themselves again never end. They are held after so many moves of the clocks, or so much time.
 const MOVES_MAX: u32 = 40;
 const TIMERS_FOR: Duration = Duration::from_secs(120);
+/// Longer than the rest of a run. A record that expires in it would keep the disks busy.
+const REST: Duration = Duration::from_secs(60);
 
 /// How far a cluster has come to rest.
 #[derive(Default)]
@@ -64,7 +66,8 @@ impl Settling {
     ) -> Result<Step, Violation> {
         let (now, holds_timers) = (world.now().at, couriers.holds_timers);
         let (began, since) = (*self.began.get_or_insert(now), *self.since.get_or_insert(now));
-        let mut work = Vec::from_iter(at_rest::records(world).iter().filter_map(Work::of));
+        let records = at_rest::records(world);
+        let mut work = Vec::from_iter(records.iter().filter_map(Work::of));
         work.retain(|it| !(it.is_timer && holds_timers));
         work.sort_by_key(|it| it.due);
         if now.since(since) > DRAINED_WITHIN
@@ -100,14 +103,20 @@ impl Settling {
         }
         // A batch may be undecided just now.
         let was_empty = std::mem::replace(&mut self.was_empty, work.is_empty());
+        let walls = Vec::from_iter(world.up().map(|node| world.clock(node).wall));
+        let wall = walls.iter().copied().min().unwrap_or_default();
         let Some(first) = work.first() else {
-            return Ok(if was_empty && couriers.are_idle(world) {
-                Step::Done
-            } else {
-                Step::Wait(STEP)
-            });
+            if !was_empty || !couriers.are_idle(world) {
+                return Ok(Step::Wait(STEP));
+            }
+            let end = walls.into_iter().max().unwrap_or_default().after(REST);
+            let expiries = records.iter().filter_map(|it| it.1.freshness.expiry());
+            let Some(last) = expiries.filter(|at| wall < *at && *at <= end).max() else {
+                return Ok(Step::Done);
+            };
+            world.nodes().for_each(|node| world.jump_clock(node, (last.0 - wall.0).cast_signed()));
+            return Ok(Step::WakeCouriers);
         };
-        let wall = world.up().map(|node| world.clock(node).wall).min().unwrap_or_default();
         if first.due <= wall.after(AWAITED) {
             return Ok(Step::Wait(STEP));
         }
