@@ -32,8 +32,8 @@ pub struct Couriers {
     /// The effects that run on each node, with the time of their end.
     running: BTreeMap<NodeIndex, Vec<(Instant, Bytes, Outcome)>>,
     armed: BTreeMap<NodeIndex, Option<Time>>,
-    /// The nodes that have run the newest release.
-    upgraded: BTreeSet<NodeIndex>,
+    /// The nodes that an upgrade need not have waited for: they have run the newest release, or were out of the ring.
+    unawaited: BTreeSet<NodeIndex>,
     has_agreed: bool,
     /// The effects that the outside world has seen.
     pub(crate) effects: BTreeMap<EffectId, Letter>,
@@ -61,7 +61,7 @@ impl Couriers {
             self.started.insert(node, world.starts(node));
             self.running.remove(&node);
             self.armed.remove(&node);
-            self.upgraded.extend(release.is_newest.then_some(node));
+            self.unawaited.extend(release.is_newest.then_some(node));
             self.services.serve(world, node, ServiceEvent::Changed);
         }
         &self.services[node].service
@@ -74,6 +74,9 @@ impl Couriers {
         event: ServiceEvent,
     ) -> Result<(), Violation> {
         let was_awaiting = self.of(world, node, release).awaits_upgrade();
+        if was_awaiting && world.ring().is_some() {
+            self.unawaited.extend(world.cluster().founders().filter(|it| !world.is_member(*it)));
+        }
         self.services.serve(world, node, event);
         if self.holds_timers {
             self.services.tell(world, node, Request::HoldTimers);
@@ -147,7 +150,7 @@ impl Couriers {
     }
 
     fn check_upgrade(&self, world: &World) -> Result<(), Violation> {
-        let is_behind = |it: &NodeIndex| world.is_member(*it) && !self.upgraded.contains(it);
+        let is_behind = |it: &NodeIndex| world.is_member(*it) && !self.unawaited.contains(it);
         // A spare may have joined since.
         world.cluster().founders().find(is_behind).map_or(Ok(()), |node| {
             Err(Violation::new(
