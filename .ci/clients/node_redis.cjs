@@ -14,8 +14,8 @@ async function main() {
   const numbers = Array.from({ length: 2_000 }, (_, number) => String(number));
   await Promise.all(numbers.map((number) => second.set(`scan:${number}`, number)));
   const found = new Set();
-  for await (const key of third.scanIterator({ MATCH: "scan:*", COUNT: 100 })) {
-    found.add(key);
+  for await (const keys of third.scanIterator({ MATCH: "scan:*", COUNT: 100 })) {
+    keys.forEach((key) => found.add(key));
   }
   assert.equal(found.size, numbers.length);
   await assert.rejects(second.sendCommand(["GET"]), /wrong number of arguments/);

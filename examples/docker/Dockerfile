@@ -4,7 +4,7 @@
 #
 # FEATURES names what the image has beyond a default build.
 
-FROM rust:1.95-slim-bookworm AS build
+FROM rust:1.100-slim-bookworm AS build
 ARG FEATURES="etcd,otlp"
 RUN apt-get update \
     && apt-get install -y --no-install-recommends gcc libc6-dev protobuf-compiler libprotobuf-dev \

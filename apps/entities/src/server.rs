@@ -45,7 +45,6 @@ impl EntityServer {
     }
 
     /// As [`Server::main`], with the further command `entity`.
-    #[must_use]
     pub fn main(self) -> ExitCode {
         self.into_server().main_with(commands::run)
     }

@@ -316,7 +316,7 @@ impl Hub {
 fn prompts_of(Watch { namespace, keys, .. }: &Watch) -> Filter {
     let key = &keys.key[..keys.key.len().min(PROMPT_KEY_BYTES_MAX)];
     let topic = [namespace.configured().as_bytes(), b"/", key].concat();
-    let pattern = || topic.iter().flat_map(|byte| [b'\\', *byte]).chain([b'*']).collect();
+    let pattern = || topic.iter().flat_map(|byte| [b'\\', *byte]).chain(*b"*").collect();
     let name = if keys.is_prefix { pattern() } else { topic.as_slice().into() };
     Filter { space: Space::Prompts, is_pattern: keys.is_prefix, name }
 }

@@ -61,14 +61,12 @@ impl Server {
     ///
     /// The commands are `dev`, `node`, `sidecar`, `status`, `ring`, `transfers`, `config`, `repair`, `wait`, `leave`,
     /// `certs`, `user` and `completions`. Call this from a plain `main`, outside any async runtime.
-    #[must_use]
     pub fn main(self) -> ExitCode {
         self.main_with(|command: NoCommand| match command {})
     }
 
     /// As [`Server::main`], with the further commands `C`.
     #[doc(hidden)]
-    #[must_use]
     pub fn main_with<C: Subcommand>(self, run: fn(C) -> Result<Exit, CommandFailure>) -> ExitCode {
         let line = self.command_line::<C>();
         let matches = match line.clone().try_get_matches() {

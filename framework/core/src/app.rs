@@ -48,6 +48,8 @@ pub use plan::{Kind, Plan, Reconcile};
 pub use records::siblings::{Context, Sibling, Siblings, SiblingsUnchanged, key_of_sibling};
 pub use records::{Effects, Grant, Records, table_key};
 
+#[doc(hidden)]
+pub use crate::codec::encode_after;
 pub use crate::codec::{Undecodable, decode, encode};
 pub use crate::table::groups::Quota;
 

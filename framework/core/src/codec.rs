@@ -22,9 +22,16 @@ pub fn encode<T: Serialize>(value: &T) -> Bytes {
     if let Ok(bytes) = postcard::to_slice(value, &mut [0; USUAL_BYTES]) {
         return Bytes::copy_from_slice(bytes);
     }
-    let size = postcard::serialize_with_flavor(value, postcard::ser_flavors::Size::default());
-    let bytes = size.and_then(|size| postcard::to_extend(value, Vec::with_capacity(size)));
-    bytes.expect("a derived Serialize does not fail").into()
+    let size = postcard::serialized_size(value).unwrap_or(0);
+    encode_after(Vec::with_capacity(size), value).into()
+}
+
+/// `bytes`, followed by the encoding of `value`. It panics as [`encode`] does.
+#[doc(hidden)]
+#[must_use]
+pub fn encode_after(mut bytes: Vec<u8>, value: &impl Serialize) -> Vec<u8> {
+    postcard::to_extend(value, &mut bytes).expect("a derived Serialize does not fail");
+    bytes
 }
 
 /// Decodes the output of [`encode`].
@@ -32,10 +39,7 @@ pub fn encode<T: Serialize>(value: &T) -> Bytes {
 /// # Errors
 /// [`Undecodable`] when the bytes are not exactly one `T`.
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Undecodable> {
-    match postcard::take_from_bytes(bytes) {
-        Ok((value, [])) => Ok(value),
-        Ok(_) | Err(_) => Err(Undecodable),
-    }
+    postcard::from_bytes_exact(bytes).or(Err(Undecodable))
 }
 
 #[cfg(test)]

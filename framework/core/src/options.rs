@@ -41,7 +41,7 @@ impl Options {
     #[doc(hidden)]
     #[must_use]
     pub fn to_bytes(&self) -> Vec<u8> {
-        postcard::to_stdvec(self).expect("they are plain values")
+        postcard::to_vec(self).expect("they are plain values")
     }
 
     /// The inverse of [`Self::to_bytes`].

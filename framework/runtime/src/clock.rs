@@ -122,7 +122,7 @@ impl SetClock {
     pub fn jump(&self, by_ms: i64) {
         let jump = |ms: u64| Some(ms.saturating_add_signed(by_ms));
         // The closure always returns `Some`, so this cannot fail.
-        let _ = self.origin_ms.fetch_update(Ordering::Relaxed, Ordering::Relaxed, jump);
+        let _ = self.origin_ms.try_update(Ordering::Relaxed, Ordering::Relaxed, jump);
     }
 
     fn wall(&self) -> Wall {

@@ -57,7 +57,7 @@ pub fn hex(bytes: &[u8]) -> String {
 }
 
 fn line<T: Serialize + Debug>(value: &T) -> String {
-    format!("{} {value:?}", hex(&postcard::to_stdvec(value).unwrap()))
+    format!("{} {value:?}", hex(&postcard::to_vec(value).unwrap()))
 }
 
 /// What has become of a line, unless its bytes still decode to its value, and that encodes to its bytes.

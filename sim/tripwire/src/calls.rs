@@ -49,6 +49,7 @@ macro_rules! watch {
         /// # Safety
         /// Same requirements as the C library function of this name.
         #[unsafe(no_mangle)]
+        #[allow(invalid_runtime_symbol_definitions, reason = "`open` names its optional argument")]
         pub unsafe extern "C" fn $name($($argument: $of),*) -> $returned {
             type Function = unsafe extern "C" fn($($of),*) -> $returned;
             static REAL: Real = Real::new(

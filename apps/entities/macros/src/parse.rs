@@ -25,7 +25,7 @@ pub struct Method<'a> {
 
 pub fn entity(arguments: TokenStream, block: &ItemImpl) -> Result<Entity<'_>> {
     let (name, version) = name_and_version.parse2(arguments)?;
-    if let Some((_, path, _)) = &block.trait_ {
+    if let Some((path, _)) = &block.trait_ {
         return Err(Error::new_spanned(
             path,
             "#[entity] belongs on the type's own `impl`, not on that of a trait",
@@ -88,21 +88,17 @@ fn method(item: &ImplItemFn) -> Result<Method<'_>> {
         ));
     }
     let receiver = signature.receiver().expect("others are no methods");
-    if receiver.reference.is_none() {
+    let syn::ReceiverKind::Reference(_, _, mutability) = receiver.kind else {
         return Err(Error::new_spanned(
             receiver,
             "an entity's method takes `&mut self` or `&self`",
         ));
-    }
+    };
     if let ReturnType::Type(_, reply) = &signature.output {
         check_owned(reply)?;
     }
-    let mut method = Method {
-        item,
-        is_read: receiver.mutability.is_none(),
-        takes_cx: false,
-        arguments: Vec::new(),
-    };
+    let mut method =
+        Method { item, is_read: mutability.is_none(), takes_cx: false, arguments: Vec::new() };
     for (at, input) in signature.inputs.iter().enumerate() {
         let FnArg::Typed(PatType { pat, ty, .. }) = input else { continue };
         match (&**ty, &**pat) {

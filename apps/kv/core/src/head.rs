@@ -2,6 +2,7 @@
 
 pub(crate) mod page;
 
+use peer_ring_core::app::encode_after;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
@@ -116,7 +117,7 @@ impl Head {
     pub(crate) fn write(&self, root: &Page) -> Vec<u8> {
         let mut value = Vec::with_capacity(64 + self.meta.len() + root.as_bytes().len());
         value.extend_from_slice(&MARK);
-        let mut value = postcard::to_extend(self, value).expect("a vector takes all");
+        let mut value = encode_after(value, self);
         value.extend_from_slice(root.as_bytes());
         value
     }

@@ -292,12 +292,13 @@ fn checksum(previous: u64, kind: u8, payload: &[u8]) -> u64 {
 
 fn compress(payload: &[u8]) -> io::Result<Vec<u8>> {
     u32::try_from(payload.len()).map_err(io::Error::other)?;
-    Ok(lz4_flex::compress_prepend_size(payload))
+    Ok(lz4_flex::block::compress_prepend_size(payload))
 }
 
 fn decompress(payload: &[u8]) -> Option<Bytes> {
     let (length, block) = lz4_flex::block::uncompressed_size(payload).ok()?;
-    let whole = (length / RATIO_MAX <= block.len()).then(|| lz4_flex::decompress(block, length));
+    let whole =
+        (length / RATIO_MAX <= block.len()).then(|| lz4_flex::block::decompress(block, length));
     Some(whole?.ok()?.into())
 }
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use bytes::{Buf, Bytes, BytesMut};
 use peer_ring_core::actor::Instant;
+use peer_ring_core::app::encode_after;
 use peer_ring_core::planted;
 use serde::{Deserialize, Serialize};
 
@@ -188,8 +189,7 @@ impl Streams {
         }
         let (stream, acked, offset, ack) = (self.id, self.acked, self.sent, self.theirs);
         let header = Header::V1 { is_from_sidecar, stream, acked, offset, ack };
-        let packet = postcard::to_extend(&header, Vec::with_capacity(64 + end - start));
-        let mut packet = packet.expect("a vector grows as needed");
+        let mut packet = encode_after(Vec::with_capacity(64 + end - start), &header);
         packet.extend_from_slice(&self.unacked[start..end]);
         (self.ack_at, self.bytes_to_ack) = (None, 0);
         if end > start {

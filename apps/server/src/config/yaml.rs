@@ -80,10 +80,12 @@ fn check_anchors(text: &str) -> Result<(), YamlError> {
     let mut lines = BTreeMap::new();
     for (event, span) in Parser::new_from_str(text).map_while(Result::ok) {
         match event {
-            Event::Scalar(value, ScalarStyle::Plain, anchor @ 1.., _) if value == "~" => {
-                lines.insert(anchor, span.start.line() as u64);
+            Event::Scalar {
+                style: ScalarStyle::Plain { implicit: true, .. }, anchor_id, ..
+            } if anchor_id > 0 => {
+                lines.insert(anchor_id, span.start.line() as u64);
             }
-            Event::Alias(anchor) => _ = lines.remove(&anchor),
+            Event::Alias { anchor_id, .. } => _ = lines.remove(&anchor_id),
             _ => {}
         }
     }

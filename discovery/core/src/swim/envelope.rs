@@ -176,7 +176,7 @@ impl<'a> Body<'a> {
 }
 
 fn encode(value: &impl Serialize, bytes: &mut Vec<u8>) {
-    let encoded = postcard::to_stdvec(value).expect("plain data can be encoded");
+    let encoded = postcard::to_vec(value).expect("plain data can be encoded");
     bytes.extend(encoded);
 }
 

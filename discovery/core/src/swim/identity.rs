@@ -87,7 +87,7 @@ impl GossipIdentity {
 
     /// How many bytes it takes in a packet.
     pub(super) fn bytes(&self) -> usize {
-        postcard::to_stdvec(self).map_or(usize::MAX, |encoded| encoded.len())
+        postcard::to_vec(self).map_or(usize::MAX, |encoded| encoded.len())
     }
 }
 
@@ -184,7 +184,7 @@ mod tests {
     #[test]
     fn comes_back_from_its_bytes_as_it_was() {
         for whole in [identity(1), identity(2).leaving()] {
-            let bytes = postcard::to_stdvec(&whole).unwrap();
+            let bytes = postcard::to_vec(&whole).unwrap();
             assert_eq!(bytes.len(), whole.bytes());
             assert_eq!(postcard::from_bytes::<GossipIdentity>(&bytes).unwrap(), whole);
         }
@@ -194,7 +194,7 @@ mod tests {
     fn a_name_that_cannot_be_one_is_refused_at_the_door() {
         let mut wire = WireIdentity::from(identity(1));
         wire.name = "a b".to_owned();
-        let bytes = postcard::to_stdvec(&wire).unwrap();
+        let bytes = postcard::to_vec(&wire).unwrap();
         assert!(postcard::from_bytes::<GossipIdentity>(&bytes).is_err());
     }
 

@@ -6,6 +6,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::actor::Instant;
 use crate::change::{Ballot, Batch, Previous, Receipts, Slot};
+use crate::codec::encode_after;
 use crate::hlc::Stamp;
 use crate::id::RequestId;
 use crate::provenance::Provenance;
@@ -223,21 +224,20 @@ impl Registers {
         }
         bytes.reserve(USUAL_BYTES);
         bytes.push(FORMAT);
-        let bytes = postcard::to_extend(&self.0, bytes);
+        let bytes = encode_after(bytes, &self.0);
         let tail = (provenance.deleted_below, provenance.had_registers, provenance.predates_merge);
         let rare = (provenance.repaired, provenance.is_heir);
         let (suspect, checked_fence) = (provenance.suspect.bits(), provenance.checked_fence);
-        let bytes = bytes.and_then(|it| match tail {
-            _ if is_usual => Ok(it),
+        match tail {
+            _ if is_usual => bytes,
             _ if checked_fence != Watermark::NONE => {
-                postcard::to_extend(&(provenance, tail, rare, suspect, checked_fence), it)
+                encode_after(bytes, &(provenance, tail, rare, suspect, checked_fence))
             }
-            _ if suspect != 0 => postcard::to_extend(&(provenance, tail, rare, suspect), it),
-            _ if rare != Default::default() => postcard::to_extend(&(provenance, tail, rare), it),
-            (Watermark::NONE, false, false) => postcard::to_extend(&provenance, it),
-            _ => postcard::to_extend(&(provenance, tail), it),
-        });
-        bytes.expect("a derived Serialize does not fail")
+            _ if suspect != 0 => encode_after(bytes, &(provenance, tail, rare, suspect)),
+            _ if rare != Default::default() => encode_after(bytes, &(provenance, tail, rare)),
+            (Watermark::NONE, false, false) => encode_after(bytes, &provenance),
+            _ => encode_after(bytes, &(provenance, tail)),
+        }
     }
 
     /// Decodes what is persisted after the [watermarks](crate::replica::Watermarks::encode) in `value`.

@@ -63,8 +63,8 @@ impl Digest {
             expires,
         ];
         let mut bytes = [0; 48];
-        for (place, number) in bytes.chunks_exact_mut(8).zip(numbers) {
-            place.copy_from_slice(&number.to_le_bytes());
+        for (place, number) in bytes.as_chunks_mut().0.iter_mut().zip(numbers) {
+            *place = number.to_le_bytes();
         }
         let hash = self.0.get_or_insert_default();
         let (length, fresh) = bytes.split_at(8);

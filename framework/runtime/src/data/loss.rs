@@ -45,8 +45,9 @@ impl HandleState {
                  the owners had lost theirs when this node came back"
             );
         }
-        let Some(marker) = &self.past.marker else {
-            return pending().await;
+        let marker = match &self.past.marker {
+            Some(marker) => marker,
+            None => pending().await,
         };
         let (mut marked, mut has_failed) = (marker.details(), false);
         loop {

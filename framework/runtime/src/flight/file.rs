@@ -256,7 +256,7 @@ mod tests {
         }
         let parts = crate::flight::Parts::read(file.path()).unwrap();
         [&parts.beginning[head..], &parts.end]
-            .map(|bytes| bytes.chunks_exact(100).map(|it| it[99]).collect())
+            .map(|bytes| bytes.as_chunks::<100>().0.iter().map(|it| it[99]).collect())
     }
 
     #[test]

@@ -20,6 +20,10 @@ use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
 const HANDSHAKE_RECORD: u8 = 0x16;
 
 /// Given to rustls explicitly, so that a program may install another provider for itself.
+#[expect(
+    deprecated,
+    reason = "ring has no post-quantum key exchange, and builds with a C compiler alone"
+)]
 static PROVIDER: LazyLock<Arc<CryptoProvider>> = LazyLock::new(|| ring::default_provider().into());
 
 /// Waits for the first byte of an accepted connection, and leaves it unread.

@@ -61,7 +61,7 @@ pub(super) type Outcome = Result<String, String>;
 
 impl Cast {
     pub fn into_message(self) -> Message {
-        let payload = Bytes::from(postcard::to_stdvec(&self).expect("numbers and text"));
+        let payload = Bytes::from(postcard::to_vec(&self).expect("numbers and text"));
         Message { epoch: Epoch::NONE, body: Body::Cast { service: AppId::of(SERVICE), payload } }
     }
 }

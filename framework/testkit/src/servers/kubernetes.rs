@@ -166,6 +166,7 @@ fn serve(
         .unwrap();
     let key = KeyPair::from_pem(&std::fs::read_to_string(&certificates.key).unwrap()).unwrap();
     let key = PrivateKeyDer::try_from(key.serialize_der()).unwrap();
+    #[expect(deprecated, reason = "it is the provider of the nodes")]
     let provider = Arc::new(tokio_rustls::rustls::crypto::ring::default_provider());
     let config = ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()

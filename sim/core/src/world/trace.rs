@@ -40,9 +40,9 @@ impl Trace {
         let [kind, one, other] = facts;
         let mut head = [0; 40];
         for (slot, number) in
-            head.chunks_exact_mut(8).zip([moment.event, moment.at.0, kind, one, other])
+            head.as_chunks_mut().0.iter_mut().zip([moment.event, moment.at.0, kind, one, other])
         {
-            slot.copy_from_slice(&number.to_le_bytes());
+            *slot = number.to_le_bytes();
         }
         self.hash = xxh3_64_with_seed(&head, self.hash);
         if !bytes.is_empty() {

@@ -4,6 +4,7 @@
 
 use bytes::Bytes;
 use peer_ring_core::actor::Wall;
+use peer_ring_core::app::encode_after;
 use peer_ring_core::record::RecordRef;
 use serde::{Deserialize, Serialize};
 
@@ -25,7 +26,7 @@ pub(super) struct Head {
 
 impl Head {
     pub fn seal(&self, value: &[u8]) -> Bytes {
-        let mut stored = postcard::to_extend(self, MARK.to_vec()).expect("a few numbers");
+        let mut stored = encode_after(MARK.to_vec(), self);
         stored.extend_from_slice(value);
         stored.into()
     }

@@ -10,6 +10,7 @@
 use std::ops::ControlFlow;
 
 use bytes::Bytes;
+use peer_ring_core::app::encode_after;
 use peer_ring_core::hlc::Stamp;
 use serde::{Deserialize, Serialize};
 
@@ -133,7 +134,7 @@ impl Chunk {
     /// Its stored form.
     #[must_use]
     pub fn encode(&self) -> Bytes {
-        postcard::to_extend(self, [&MARK[..], &[TAG]].concat()).expect("a vector takes all").into()
+        encode_after([&MARK[..], &[TAG]].concat(), self).into()
     }
 
     /// Reads its stored form; `None` if `value` is something else.

@@ -12,6 +12,7 @@
 use std::ops::Range;
 
 use bytes::Bytes;
+use peer_ring_core::app::encode_after;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -70,7 +71,7 @@ pub(crate) fn decode_score(bytes: &[u8]) -> f64 {
 
 #[doc(hidden)]
 pub fn encode(value: &impl Serialize) -> Vec<u8> {
-    postcard::to_extend(value, Vec::new()).expect("a vector takes all")
+    encode_after(Vec::new(), value)
 }
 
 #[doc(hidden)]

@@ -141,7 +141,7 @@ impl Engine {
         host.set("spend", lua.create_function(move |_, steps: f64| own.spend(steps as u64))?)?;
         let own = Rc::clone(&budget);
         let stop =
-            move |_: &Lua, why: mlua::String| own.guard::<()>(Err(limit(why.to_string_lossy())));
+            move |_: &Lua, why: mlua::LuaString| own.guard::<()>(Err(limit(why.to_string_lossy())));
         host.set("stop", lua.create_function(stop)?)?;
         let own = Rc::clone(&budget);
         let miss = move |_: &Lua, ()| {
@@ -152,13 +152,14 @@ impl Engine {
         host.set("too_much_memory", too_much_memory())?;
         host.set(
             "sha1hex",
-            charged(&lua, &budget, |_, text: mlua::String| Ok(digest(&text.as_bytes())))?,
+            charged(&lua, &budget, |_, text: mlua::LuaString| Ok(digest(&text.as_bytes())))?,
         )?;
         host.set("scramble", lua.create_function(|_, seed: f64| Ok(scramble(seed.to_bits())))?)?;
         host.set("steps_max", STEPS_MAX)?;
         host.set("encode", charged(&lua, &budget, json::encode)?)?;
         let own = Rc::clone(&budget);
-        let decode = move |lua: &Lua, text: mlua::String| json::decode(lua, &text.as_bytes(), &own);
+        let decode =
+            move |lua: &Lua, text: mlua::LuaString| json::decode(lua, &text.as_bytes(), &own);
         host.set("decode", charged(&lua, &budget, decode)?)?;
         host.set("pack", charged(&lua, &budget, msgpack::pack)?)?;
         host.set("unpack", charged(&lua, &budget, msgpack::unpack)?)?;
@@ -181,7 +182,7 @@ impl Engine {
                 "TOOLARGE a script has at most {SOURCE_BYTES_MAX} bytes"
             )));
         }
-        let compile = |text| self.compile.call::<(Option<Function>, Option<mlua::String>)>(text);
+        let compile = |text| self.compile.call::<(Option<Function>, Option<mlua::LuaString>)>(text);
         match self.lua.create_string(source).and_then(compile).map_err(|cause| failure(&cause))? {
             (Some(script), _) => {
                 self.compiled.add(&self.lua, source, script).map_err(|cause| failure(&cause))

@@ -247,7 +247,7 @@ impl Records<'_> {
             let tombstone = self.tombstone(key, &held, *replaced);
             self.effects.retired.push(tombstone);
         }
-        let mut stored = postcard::to_stdvec(&replaces).expect("a list of numbers");
+        let mut stored = postcard::to_vec(&replaces).expect("a list of numbers");
         stored.extend_from_slice(value);
         self.put(record_key(key, dot), stored);
         if crate::planted!("version-vector-starts-again")

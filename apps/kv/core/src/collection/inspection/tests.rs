@@ -336,7 +336,7 @@ fn a_list_keeps_the_order_of_what_is_left() {
 #[test]
 fn a_sorted_set_is_rebuilt_from_either_index() {
     let whole = Memory::filled(Kind::SortedSet, 200);
-    for torn in [b'm', b's'].map(|index| whole.without_page(has_only(index))) {
+    for torn in b"ms".map(|index| whole.without_page(has_only(index))) {
         assert_eq!(torn.repair(), "members saved: 200; pages missing: 1");
         assert!(torn.entries(Kind::SortedSet) == whole.entries(Kind::SortedSet));
     }

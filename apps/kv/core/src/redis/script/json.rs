@@ -13,7 +13,7 @@ const DECODED_DEPTH_MAX: usize = 127;
 /// The longest text.
 const BYTES_MAX: usize = 4 << 20;
 
-pub(super) fn encode(lua: &Lua, value: Value) -> mlua::Result<mlua::String> {
+pub(super) fn encode(lua: &Lua, value: Value) -> mlua::Result<mlua::LuaString> {
     let mut text = Vec::new();
     write(lua, &value, 0, &mut text)?;
     lua.create_string(text)
@@ -113,7 +113,7 @@ fn write_table(lua: &Lua, table: &Table, depth: usize, text: &mut Vec<u8>) -> ml
         return Ok(());
     }
     text.push(b'{');
-    table.for_each(|key: mlua::String, value: Value| {
+    table.for_each(|key: mlua::LuaString, value: Value| {
         write_string(&key.as_bytes(), text)?;
         text.push(b':');
         write(lua, &value, depth, text).map(|()| text.push(b','))

@@ -14,13 +14,13 @@ const UNPACKED_MAX: usize = 1_000;
 /// The longest text.
 const BYTES_MAX: usize = 4 << 20;
 
-pub(super) fn pack(lua: &Lua, values: MultiValue) -> mlua::Result<mlua::String> {
+pub(super) fn pack(lua: &Lua, values: MultiValue) -> mlua::Result<mlua::LuaString> {
     let mut bytes = Vec::new();
     values.iter().try_for_each(|value| write(value, 0, &mut bytes))?;
     lua.create_string(bytes)
 }
 
-pub(super) fn unpack(lua: &Lua, bytes: mlua::String) -> mlua::Result<MultiValue> {
+pub(super) fn unpack(lua: &Lua, bytes: mlua::LuaString) -> mlua::Result<MultiValue> {
     let (bytes, mut values) = (bytes.as_bytes(), MultiValue::new());
     let mut rest = &bytes[..check_size(bytes.len())?];
     while !rest.is_empty() {

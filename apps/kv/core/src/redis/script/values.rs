@@ -47,7 +47,7 @@ pub(super) fn list(lua: &Lua, words: &[Bytes]) -> mlua::Result<Table> {
     // Only text reaches Lua without a reference, which costs as much as the string.
     lua.create_sequence_from(words.iter().map(|word| match str::from_utf8(word) {
         Ok(text) => Either::Left(text),
-        Err(_) => Either::Right(mlua::String::wrap(word)),
+        Err(_) => Either::Right(mlua::LuaString::wrap(word)),
     }))
 }
 
