@@ -26,6 +26,10 @@ use crate::world::time::Time;
 
 /// The timeout of each call on the healed cluster.
 pub const TIMEOUT_AFTER_HEAL: Duration = Duration::from_secs(2);
+const AMPLE: Patience = Patience {
+    timeout: TIMEOUT_AFTER_HEAL,
+    patience: TIMEOUT_AFTER_HEAL.saturating_add(Duration::from_millis(100)),
+};
 /// The length of a [`Turn::Pause`].
 const PAUSE: Duration = Duration::from_millis(20);
 
@@ -169,8 +173,7 @@ impl<'a, S: Subject> Clients<'a, S> {
     pub fn recover(&mut self, world: &mut World) {
         let since = world.now().at;
         self.phase = ClientsPhase::Recover { since };
-        let patience = TIMEOUT_AFTER_HEAL + Duration::from_millis(100);
-        self.patience = Patience { timeout: TIMEOUT_AFTER_HEAL, patience };
+        self.patience = AMPLE;
         for client in &mut self.clients {
             client.alarm = None;
             client.todo.retain(|place| self.plan.calls[*place].at >= self.plan.heal);
@@ -292,10 +295,12 @@ impl<'a, S: Subject> Clients<'a, S> {
         }
     }
 
-    /// Makes the opening calls as a separate client.
+    /// Makes the opening calls as a separate client. Checks rely on them, so their timeout is ample.
     pub fn open(&mut self, world: &mut World) {
         let calls = self.subject.first_calls(&self.plan.settings);
+        self.patience = AMPLE;
         self.ask_all(OPENER, calls, world);
+        self.patience = self.plan.patience;
     }
 
     /// Makes the last calls as a separate client.
