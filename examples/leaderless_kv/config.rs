@@ -45,7 +45,9 @@ struct Coordinator {
     replication_level: u32,
     bind_address: String,
     bind_metrics_address: String,
+    #[serde(deserialize_with = "or_empty")]
     storage_node_ids: Vec<String>,
+    #[serde(deserialize_with = "or_empty")]
     static_service_discovery: BTreeMap<String, String>,
     dns_service_discovery: Option<Dns>,
 }
@@ -70,9 +72,17 @@ struct Remote {
     remote_address: String,
 }
 
+/// Reads a name without a value as an empty list or map.
+fn or_empty<'de, D: serde::Deserializer<'de>, T: Deserialize<'de> + Default>(
+    field: D,
+) -> Result<T, D::Error> {
+    Ok(Option::deserialize(field)?.unwrap_or_default())
+}
+
 pub fn read(paths: &[PathBuf]) -> anyhow::Result<Settings> {
     let read = |path: &PathBuf| -> anyhow::Result<File> {
-        Ok(serde_saphyr::from_str(&std::fs::read_to_string(path)?)?)
+        let options = serde_saphyr::options! { coerce_quoted_scalars: true };
+        Ok(serde_saphyr::from_str_with_options(&std::fs::read_to_string(path)?, options)?)
     };
     let mut files = paths.iter().map(|path| read(path).with_context(|| path.display().to_string()));
     let (first, second) = (files.next().context("no file")??, files.next().transpose()?);

@@ -59,7 +59,7 @@ struct Entry {
 #[serde(deny_unknown_fields)]
 struct WrittenDomain {
     domain: String,
-    descriptors: Vec<WrittenEntry>,
+    descriptors: Option<Vec<WrittenEntry>>,
 }
 
 #[derive(Deserialize)]
@@ -74,8 +74,7 @@ struct WrittenEntry {
     shadow_mode: bool,
     #[serde(default)]
     share_threshold: bool,
-    #[serde(default)]
-    descriptors: Vec<WrittenEntry>,
+    descriptors: Option<Vec<WrittenEntry>>,
 }
 
 /// A field without a value is no missing field: its file may be cut short.
@@ -91,8 +90,9 @@ impl Rules {
     /// # Errors
     /// What is wrong, and where.
     pub fn parse(text: &str) -> Result<Self, String> {
+        let options = serde_saphyr::options! { coerce_quoted_scalars: true };
         let written: Vec<WrittenDomain> =
-            serde_saphyr::from_multiple(text).map_err(|it| it.to_string())?;
+            serde_saphyr::from_multiple_with_options(text, options).map_err(|it| it.to_string())?;
         // An editor may have emptied the file in order to write it.
         if written.is_empty() {
             return Err("it has no domain".to_owned());
@@ -102,6 +102,7 @@ impl Rules {
             if domain.is_empty() || rules.has_domain(&domain) {
                 return Err(format!("the domain {domain:?} is empty, or is given twice"));
             }
+            let descriptors = descriptors.unwrap_or_default();
             if descriptors.is_empty() {
                 return Err(format!("{domain} has no descriptors"));
             }
@@ -156,8 +157,11 @@ impl Rules {
             let rule =
                 rate_limit.map(|settings| self.add(&path, settings, shadow_mode)).transpose();
             let rule = rule.map_err(|problem| format!("{path}: {problem}"))?.flatten();
-            let entry =
-                Entry { rule, is_shared: share_threshold, below: self.level(&path, descriptors)? };
+            let entry = Entry {
+                rule,
+                is_shared: share_threshold,
+                below: self.level(&path, descriptors.unwrap_or_default())?,
+            };
             let choice = level.entry(key).or_default();
             let replaced = match value.strip_suffix('*') {
                 _ if value.trim_end_matches('*').contains('*') || value.ends_with("**") => {
@@ -254,6 +258,14 @@ descriptors: [{key: to}]
                 .all(|it| rule(it).is_none())
         );
         assert!(rules.has_domain("mail") && !rules.has_domain("post"));
+    }
+
+    #[test]
+    fn a_list_may_be_blank_and_a_boolean_quoted() {
+        let entry =
+            "{key: to, shadow_mode: 'true', rate_limit: {limit: 1, period: 1s}, descriptors: }";
+        let rules = Rules::parse(&format!("{{domain: mail, descriptors: [{entry}]}}"));
+        assert_eq!(rules.unwrap().all().len(), 1);
     }
 
     #[test]

@@ -85,7 +85,7 @@ pub fn certs(options: &CertsArgs) -> Result<Exit, CommandFailure> {
     wanted.extended_key_usages =
         vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
     wanted.use_authority_key_identifier_extension = true;
-    let key = KeyPair::generate()?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     let pem = wanted.signed_by(&key, &issuer)?.pem();
     let pem = format!("{ISSUED_FOR}{cluster} {}\n{pem}", hosts.join(" "));
 
@@ -110,7 +110,7 @@ fn issuer(files: &CertificateFiles) -> anyhow::Result<Issuer<'static, KeyPair>> 
     let is_new = !files.certificate.exists() && !files.key.exists();
     let read = || anyhow::Ok(KeyPair::from_pem(&fs::read_to_string(&files.key)?)?);
     let key = match is_new {
-        true => KeyPair::generate()?,
+        true => KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?,
         false => read()
             .with_context(|| format!("cannot read the authority's key, {}", files.key.display()))?,
     };

@@ -6,9 +6,10 @@
 //! also skips user-defined blocks, whose names begin with `x-`.
 
 use std::fmt;
+use std::iter::empty;
 
 use peer_ring_fronts::time;
-use serde::de::value::StringDeserializer;
+use serde::de::value::{MapDeserializer, SeqDeserializer, StringDeserializer};
 use serde::de::{
     DeserializeSeed, Deserializer, Error, Expected, IgnoredAny, IntoDeserializer, MapAccess,
     SeqAccess, Visitor,
@@ -40,6 +41,14 @@ impl<'f, D> FieldDeserializer<'f, D> {
     pub fn whole(yaml: D, wanted: &'f dyn Fn(&str) -> bool) -> Self {
         Self { yaml, field: "", wanted: Some(wanted) }
     }
+
+    fn block<'de, V: Visitor<'de>>(self, shape: Shape, visitor: V) -> Result<V::Value, D::Error>
+    where
+        D: Deserializer<'de>,
+    {
+        let visitor = BlockVisitor { visitor, field: self.field, wanted: self.wanted };
+        self.yaml.deserialize_option(OrEmpty { shape, visitor })
+    }
 }
 
 macro_rules! as_they_are {
@@ -60,9 +69,9 @@ macro_rules! numbers {
 }
 
 macro_rules! blocks {
-    ($($method:ident)*) => {$(
+    ($($method:ident: $shape:expr,)*) => {$(
         fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
-            self.yaml.$method(BlockVisitor { visitor, field: self.field, wanted: self.wanted })
+            self.block($shape, visitor)
         }
     )*};
 }
@@ -77,7 +86,18 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for FieldDeserializer<'_, D> {
         deserialize_u64: u64,
     }
 
-    blocks! { deserialize_option deserialize_seq deserialize_map }
+    blocks! {
+        deserialize_seq: Shape::List,
+        deserialize_map: Shape::Map,
+    }
+
+    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
+        self.yaml.deserialize_option(BlockVisitor {
+            visitor,
+            field: self.field,
+            wanted: self.wanted,
+        })
+    }
 
     as_they_are! {
         deserialize_any deserialize_bool deserialize_i8 deserialize_i16 deserialize_i32
@@ -104,11 +124,7 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for FieldDeserializer<'_, D> {
         fields: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, D::Error> {
-        self.yaml.deserialize_struct(
-            name,
-            fields,
-            BlockVisitor { visitor, field: self.field, wanted: self.wanted },
-        )
+        self.block(Shape::Struct(name, fields), visitor)
     }
 
     fn deserialize_enum<V: Visitor<'de>>(
@@ -151,6 +167,41 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for FieldDeserializer<'_, D> {
         visitor: V,
     ) -> Result<V::Value, D::Error> {
         self.yaml.deserialize_tuple_struct(name, length, visitor)
+    }
+}
+
+enum Shape {
+    List,
+    Map,
+    Struct(&'static str, &'static [&'static str]),
+}
+
+/// Reads a name without a value as an empty list or block, as when all lines under it are comments.
+struct OrEmpty<V> {
+    shape: Shape,
+    visitor: V,
+}
+
+impl<'de, V: Visitor<'de>> Visitor<'de> for OrEmpty<V> {
+    type Value = V::Value;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.visitor.expecting(f)
+    }
+
+    fn visit_none<E: Error>(self) -> Result<V::Value, E> {
+        match self.shape {
+            Shape::List => self.visitor.visit_seq(SeqDeserializer::new(empty::<()>())),
+            _ => self.visitor.visit_map(MapDeserializer::new(empty::<((), ())>())),
+        }
+    }
+
+    fn visit_some<D: Deserializer<'de>>(self, yaml: D) -> Result<V::Value, D::Error> {
+        match self.shape {
+            Shape::List => yaml.deserialize_seq(self.visitor),
+            Shape::Map => yaml.deserialize_map(self.visitor),
+            Shape::Struct(name, fields) => yaml.deserialize_struct(name, fields, self.visitor),
+        }
     }
 }
 

@@ -8,7 +8,9 @@ use std::fmt;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use serde_saphyr::granit_parser::{Event, Parser, ScalarStyle};
-use serde_saphyr::{Error, MessageFormatter, RenderOptions, SnippetMode, UserMessageFormatter};
+use serde_saphyr::{
+    Error, MessageFormatter, RenderOptions, SnippetMode, TagPolicy, UserMessageFormatter,
+};
 
 use super::NodeConfig;
 use super::discovery::DiscoverySection;
@@ -145,7 +147,11 @@ pub(super) fn parse_blocks<T: DeserializeOwned>(
     text: &str,
     wanted: &dyn Fn(&str) -> bool,
 ) -> Result<T, YamlError> {
-    let options = serde_saphyr::options! { strict_booleans: true, reject_unsupported_tags: true };
+    let options = serde_saphyr::options! {
+        strict_booleans: true,
+        coerce_quoted_scalars: true,
+        tag_policy: TagPolicy::RejectUnsupported,
+    };
     let field = RefCell::new(String::new());
     serde_saphyr::with_deserializer_from_str_with_options(text, options, |deserializer| {
         let whole = FieldDeserializer::whole(deserializer, wanted);
@@ -165,8 +171,8 @@ pub(super) fn parse_blocks<T: DeserializeOwned>(
 
 /// Adds the blocks of the apps to those that the error for an unknown block lists.
 fn with_sections(error: YamlError, defaults: &NodeConfig) -> YamlError {
-    const FIRST: &str = "expected one of cluster, ";
-    let more: String = defaults.sections.names().map(|name| format!("{name}, ")).collect();
+    const FIRST: &str = "expected one of `cluster`, ";
+    let more: String = defaults.sections.names().map(|name| format!("`{name}`, ")).collect();
     let extend = |text: &str| text.replace(FIRST, &format!("{FIRST}{more}"));
     match error.field.contains('.') {
         true => error,
@@ -229,7 +235,7 @@ impl MessageFormatter for YamlErrorFormatter {
         if let Error::DuplicateMappingKey { key: Some(key), .. } = error {
             return format!("duplicate key: {key} appears twice").into();
         }
-        if let Error::UnsupportedTag { .. } = error {
+        if let Error::UnsupportedTag { .. } | Error::TagNotAllowed { .. } = error {
             return "has a YAML tag: put text that begins with ! in quotes".into();
         }
         let said = UserMessageFormatter.format_message(error);

@@ -39,7 +39,7 @@ fn a_wrong_block_is_refused_by_its_field_and_line() {
         ("shop: {step: 2, step_max: 1}", "shop.step: is above step_max"),
         ("shop: {token: (hidden)}", "shop.token: is a placeholder"),
         ("shop: {}\nshop: {}", "duplicate key"),
-        ("namespaces: {}", "unknown field `namespaces`, expected one of cluster, shop, "),
+        ("namespaces: {}", "unknown field `namespaces`, expected one of `cluster`, `shop`, "),
     ] {
         let (code, said) = place.refusal(server(), block);
         assert!(code == 78 && said.contains(expected), "{block}: {said}");

@@ -17,7 +17,7 @@ async fn a_token_whose_time_is_over_is_replaced_and_all_is_opened_anew() {
     }
     let folder = tempfile::tempdir().unwrap();
     let (key, public) = (folder.path().join("key.pem"), folder.path().join("public.pem"));
-    let pair = KeyPair::generate().unwrap();
+    let pair = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     std::fs::write(&key, pair.serialize_pem()).unwrap();
     std::fs::write(&public, pair.public_key_pem()).unwrap();
     let (key, public) = (key.display(), public.display());

@@ -82,7 +82,7 @@ fn the_file_that_documents_the_defaults_has_those_of_every_source() {
 fn a_field_that_does_not_exist_is_named_with_its_line_and_shown() {
     let said = refused(&format!("{MEMBERS}ring:\n  partitons: 64\n"));
     assert!(said.contains(": line 3: ring.partitons: unknown field `partitons`"), "{said}");
-    assert!(said.contains("expected one of strategy, partitions, replicas"), "{said}");
+    assert!(said.contains("expected one of `strategy`, `partitions`, `replicas`"), "{said}");
     assert!(said.contains("3 |   partitons: 64"), "{said}");
 }
 
@@ -99,7 +99,7 @@ fn a_wrong_value_is_named_with_its_line() {
     assert!(said.contains(": line 3: namespaces.x.n: \"300\" is not a whole number"), "{said}");
     let said = refused("ring:\n  strategy: magic\n");
     assert!(said.contains(": line 2: ring.strategy: unknown variant `magic`"), "{said}");
-    assert!(said.contains("balanced, tokens, rendezvous, modulo, full"), "{said}");
+    assert!(said.contains("`balanced`, `tokens`, `rendezvous`, `modulo`, `full`"), "{said}");
     let said = refused("fronts: {resp: {allow_flush: yes}}");
     assert!(said.contains("fronts.resp.allow_flush: invalid boolean"), "{said}");
 }

@@ -125,3 +125,22 @@ fn a_character_that_only_looks_like_a_blank_is_named_with_its_line() {
     let said = refused("cluster: a # of\u{a0}ours\nrings: 1\n");
     assert!(!said.contains("no-break"), "{said}");
 }
+
+#[test]
+fn a_name_without_a_value_is_an_empty_block_or_list() {
+    for text in ["ring: @", "namespaces: {a: @}", "fronts: {limits: @}", "discovery: {swim: @}"] {
+        for blank in ["", "~"] {
+            let (blank, empty) = (text.replace('@', blank), text.replace('@', "{}"));
+            assert_eq!(read(&blank), read(&empty), "{blank}");
+        }
+    }
+    assert_eq!(read("ring:\n  # partitions: 64\n"), read(""));
+    assert_eq!(read("discovery: {swim: {seeds: }}"), read("discovery: {swim: {seeds: []}}"));
+}
+
+#[test]
+fn a_boolean_may_stand_in_quotes() {
+    let with = |value| read(&format!("fronts: {{resp: {{allow_flush: {value}}}}}"));
+    assert_eq!(with("'true'"), with("true"));
+    assert_ne!(with("'true'"), with("'false'"));
+}
