@@ -126,27 +126,28 @@ async fn prepare<'a>(
     options: &'a RestoreArgs,
     contents: &BackupSummary,
 ) -> Result<AppRestore<'a>, CommandFailure> {
-    const NOTHING: &str = "nothing was restored";
+    let mut done = "nothing was restored";
     let remote = &options.remote;
     let settings = match contents.has_keys() {
         true => Some(remote.settings().await?),
         false => remote.settings_if_any().await?,
     };
-    let apps = AppRestore::plan(options, contents).await.map_err(|it| it.context(NOTHING))?;
+    let apps = AppRestore::plan(options, contents).await.map_err(|it| it.context(done))?;
     let Some(mut settings) = settings else { return Ok(apps) };
     if options.create_namespaces {
         for namespace in contents.missing(&settings) {
             remote
                 .create(&namespace.name, settings_of(namespace))
                 .await
-                .map_err(|it| it.context(NOTHING))?;
+                .map_err(|it| it.context(done))?;
             say(format_args!("created namespace {}", namespace.name));
+            done = "namespaces were created, but no key was restored";
         }
         settings = remote.settings().await?;
     }
-    contents.check_fit(&settings).context(NOTHING)?;
+    contents.check_fit(&settings).context(done)?;
     if !options.allow_loss {
-        contents.check_no_loss(&remote.definitions().await?).context(NOTHING)?;
+        contents.check_no_loss(&remote.definitions().await?).context(done)?;
     }
     Ok(apps)
 }

@@ -59,8 +59,11 @@ async fn change(
     if body.size_hint().lower() > BODY_BYTES_MAX as u64 {
         return Err(too_large());
     }
-    let Ok(Ok(body)) = timeout(body_timeout, to_bytes(body, BODY_BYTES_MAX)).await else {
-        return Err(HttpError::no_body(body_timeout));
+    let is_chunked = body.size_hint().upper().is_none();
+    let body = match timeout(body_timeout, to_bytes(body, BODY_BYTES_MAX)).await {
+        Ok(Ok(body)) => body,
+        Ok(Err(_)) if is_chunked => return Err(too_large()),
+        Ok(Err(_)) | Err(_) => return Err(HttpError::no_body(body_timeout)),
     };
     call(&remote, target, &body, request_id, false).await
 }
