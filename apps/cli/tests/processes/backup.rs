@@ -2,6 +2,7 @@
 
 use std::fs::{self, File};
 use std::net::SocketAddr;
+use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -183,6 +184,41 @@ fn a_write_quorum_of_one_makes_the_backup_wait_for_every_owner() {
     until("the backup has begun", PATIENCE, || backup.files() == 1);
     cluster.launch(2);
     assert_eq!(waiting.ended(PATIENCE).0, Some(0));
+}
+
+#[test]
+fn a_file_that_appears_during_a_backup_is_not_replaced() {
+    let (mut cluster, data) = (Cluster::stopped(), tempfile::tempdir().unwrap());
+    restart(&mut cluster, &data, "namespaces: {fast: {w: 1}}");
+    cluster.kill(2);
+    let backup = Backup::new();
+    let waiting = backup.start("backup", cluster.http_address(0));
+    until("the backup has begun", PATIENCE, || backup.files() == 1);
+    fs::write(backup.path(), "another").unwrap();
+    cluster.launch(2);
+    let (code, said) = waiting.ended(PATIENCE);
+    assert!(code != Some(0) && said.contains("cannot write"), "{said}");
+    assert_eq!((fs::read(backup.path()).unwrap(), backup.files()), (b"another".into(), 1));
+}
+
+#[test]
+fn only_its_owner_may_read_a_backup() {
+    let (cluster, backup) = (cluster_of(1, ""), Backup::new());
+    backup.expect("backup", cluster.http(0), 0, "0 keys");
+    assert_eq!(fs::metadata(backup.path()).unwrap().permissions().mode() & 0o777, 0o600);
+}
+
+#[test]
+fn nothing_is_restored_from_a_file_with_a_key_that_is_too_long() {
+    let cluster = cluster_of(1, "fronts: {limits: {key_bytes_max: 65536}}");
+    let backup = Backup::of(&[entry("short", ""), entry(vec![b'k'; 65_537], "")]);
+    backup.expect(
+        "restore",
+        cluster.http(0),
+        1,
+        "nothing was restored: namespace default has a key",
+    );
+    assert_eq!(cluster.metric(0, "peer_ring_records"), Some(0));
 }
 
 #[test]

@@ -18,6 +18,7 @@ use tokio::runtime::Runtime;
 use crate::backup::{Backup, cluster_of};
 use crate::harness::binary;
 use crate::harness::growing::Growing;
+use crate::security::add_user;
 
 const IN_2100: u64 = 4_102_444_800_000;
 
@@ -98,6 +99,31 @@ fn budgets_and_namespaces_come_back_and_budgets_in_use_stop_no_restore() {
 }
 
 #[test]
+fn a_namespace_is_created_with_its_settings_unless_it_is_skipped() {
+    let pages = "{consistency: quorum, r: 1, w: 1, cache: true, memory_bytes_max: 16777216}";
+    let source = cluster_of(1, &format!("namespaces: {{pages: {pages}, other: {{}}}}"));
+    let (target, backup) = (cluster_of(1, ""), Backup::new());
+    backup.expect("backup", source.http(0), 0, "0 keys");
+    let restore = "restore --create-namespaces --skip-namespace other";
+    backup.expect(restore, target.http(0), 0, "created namespace pages");
+    let settings = |it: &Growing| it.client(0).get("/v1/namespaces/pages").unwrap().json();
+    assert_eq!(settings(&target), settings(&source));
+    assert_eq!(target.client(0).get("/v1/namespaces/other").unwrap().status, 404);
+}
+
+#[test]
+fn a_refused_restore_says_that_it_has_created_namespaces() {
+    let source =
+        cluster_of(1, "namespaces: {pages: {}}\nfronts: {limits: {key_bytes_max: 131072}}");
+    let (target, backup) =
+        (cluster_of(1, "fronts: {limits: {key_bytes_max: 65536}}"), Backup::new());
+    let mut redis = peer_ring_testkit::redis::Redis::to(source.resp(0));
+    assert_eq!(redis.ask_bytes(&[b"SET", &[b'k'; 65_537], b"v"]), "+OK");
+    backup.expect("backup", source.http(0), 0, "1 key");
+    backup.expect("restore --create-namespaces", target.http(0), 1, "namespaces were created, but");
+}
+
+#[test]
 fn an_abandoned_snapshot_holds_nobody_up_and_keeps_its_state() {
     let cluster = cluster_of(1, "ring: {partitions: 1}");
     let (mut redis, mut client) = (cluster.redis(0), cluster.client(0));
@@ -175,12 +201,16 @@ impl Desk {
     }
 
     fn of(server: Server, partitions: u32) -> Self {
+        Self::with(server, partitions, "")
+    }
+
+    fn with(server: Server, partitions: u32, more: &str) -> Self {
         let (folder, runtime) = (tempfile::tempdir().unwrap(), Runtime::new().unwrap());
         let (peers, http, file) = (free_address(), free_address(), folder.path().join("node.yml"));
         let text = format!(
             "node: {{name: n1, threads: 1}}\nlisten: {{peers: '{peers}', http: '{http}'}}\n\
              ring: {{partitions: {partitions}}}\n\
-             discovery: {{static: {{members: [{{name: n1, address: '{peers}'}}]}}}}"
+             discovery: {{static: {{members: [{{name: n1, address: '{peers}'}}]}}}}\n{more}"
         );
         fs::write(&file, text).unwrap();
         let server = server.variables(&[]).config(file);
@@ -227,6 +257,72 @@ fn the_apps_of_a_server_without_the_store_are_restored_as_a_whole() {
     assert!(!source.has::<true>("later") && !source.has::<false>("later"));
     assert!(names().all(|name| source.has::<true>(&name)));
     assert!(names().take(20).all(|name| source.has::<false>(&name)));
+}
+
+#[test]
+fn an_app_that_the_cluster_lacks_stops_a_restore_unless_the_backup_has_skipped_it() {
+    let (source, backup) = (Desk::start(1), Backup::new());
+    let target = Desk::of(Server::new().app(Notes::<true>), 1);
+    source.ask::<true>(Note::Put("saved".into()));
+    source.ask::<false>(Note::Put("saved".into()));
+    backup.expect("backup", source.http, 0, "2 records");
+    backup.expect("restore", target.http, 1, "app scraps: the node does not run it");
+    assert!(!target.has::<true>("saved"));
+    backup.expect("backup --overwrite --skip-app scraps", source.http, 0, "backed up 1 record ");
+    backup.expect("restore", target.http, 0, "app notes: 1 record");
+}
+
+#[test]
+fn an_app_that_was_empty_is_emptied_only_if_it_is_replaced() {
+    let (desk, backup) = (Desk::start(1), Backup::new());
+    backup.expect("backup", desk.http, 0, "0 records");
+    desk.ask::<true>(Note::Put("later".into()));
+    backup.expect("restore", desk.http, 0, "restored");
+    assert!(desk.has::<true>("later"));
+    backup.expect("restore --replace-app notes", desk.http, 0, "restored");
+    assert_eq!(desk.ask::<true>(Note::Get("later".into())), (None, false));
+}
+
+/// An app that writes a sibling. It has the name that all entities have in a backup.
+#[derive(Clone)]
+struct Entities;
+
+impl App for Entities {
+    const NAME: &'static str = "entities";
+    type Command = ();
+    type Reply = ();
+
+    fn key((): &()) -> Key {
+        Key::new(b"k")
+    }
+
+    fn plan(&self, (): &()) -> Plan {
+        Plan::led(3, 1)
+    }
+
+    fn handle(&mut self, records: &mut Records<'_>, (): ()) {
+        records.put_sibling("k", &Default::default(), b"v").unwrap();
+    }
+}
+
+#[test]
+fn an_app_with_siblings_is_not_restored() {
+    let [source, target] = [(); 2].map(|()| Desk::of(Server::new().app(Entities), 1));
+    source.runtime.block_on(source.server.handle::<Entities>().ask(())).unwrap();
+    let backup = Backup::new();
+    backup.expect("backup", source.http, 0, "has siblings, and so cannot be restored");
+    backup.expect("restore", target.http, 1, "nothing was restored: app entities: it has siblings");
+}
+
+#[test]
+fn a_backup_leaves_out_an_app_that_its_user_may_not_read_but_not_entities() {
+    let (folder, backup) = (tempfile::tempdir().unwrap(), Backup::new());
+    let password = add_user(folder.path(), "reader read:default");
+    let users = format!("users: {{file: {}/users}}", folder.path().display());
+    let desk = Desk::with(Server::new().store().app(Notes::<true>).app(Entities), 1, &users);
+    let command = format!("backup --user reader --password {password}");
+    backup.expect(&command, desk.http, 1, "app entities: this user lacks the right read:entities");
+    backup.expect(&format!("{command} --skip-app entities"), desk.http, 0, "leaving out app notes");
 }
 
 #[test]

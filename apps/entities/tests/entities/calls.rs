@@ -4,6 +4,7 @@ use std::io::{BufRead, BufReader, Write};
 
 use peer_ring_entities::prelude::*;
 use peer_ring_testkit::http::{Answer, Client};
+use peer_ring_testkit::{PATIENCE, until};
 use serde_json::json;
 
 use crate::shop::{POISON, Shelf, Shop, shop};
@@ -82,6 +83,36 @@ fn a_repeat_with_a_request_id_gets_the_first_reply() {
 }
 
 #[test]
+fn a_request_id_is_bounded_and_belongs_to_one_method() {
+    let shop = Shop::start();
+    let status = |bytes: usize, method: &str| {
+        let header = format!("idempotency-key: {}", "k".repeat(bytes));
+        let mut keyed = Client::new(shop.client.address()).with_header(&header);
+        keyed.post(&format!("/v1/shop/shelf/a/{method}"), r#"{"note": "n"}"#).unwrap().status
+    };
+    assert_eq!([status(257, "add"), status(256, "add"), status(256, "print")], [400, 200, 409]);
+}
+
+#[test]
+fn a_request_id_is_forgotten_after_its_time() {
+    let entities = shop().keep_replies_for(Duration::from_millis(200));
+    let shop = Shop::run(Shop::configure(Server::new(), &[]).entities(entities));
+    let mut keyed = Client::new(shop.client.address()).with_header("idempotency-key: k");
+    until("it runs again", PATIENCE, || {
+        keyed.post("/v1/shop/shelf/a/add", r#"{"note": "n"}"#).unwrap().body == "2"
+    });
+}
+
+#[test]
+fn a_timer_that_is_refused_is_counted_and_gone() {
+    let mut shop = Shop::start();
+    shop.post("a/later", json!({"name": "t", "in_ms": 0, "note": ""}));
+    until("it has fired", PATIENCE, || shop.metric("timers_total") == 1);
+    assert_eq!(shop.metric("refused_total"), 1);
+    assert_eq!(shop.admin("entity?type=shelf&id=a")["pending"], json!([]));
+}
+
+#[test]
 fn messages_arrive_in_order_and_one_that_is_refused_is_counted() {
     let mut shop = Shop::start();
     let notes = Vec::from_iter((0..300).map(|it| it.to_string()));
@@ -152,4 +183,16 @@ fn subscribers_get_what_is_published_in_order() {
         Vec::from_iter(lines.filter(|it| it.starts_with('"')).take(3)),
         ["\"x\"", "\"y\"", "\"z\""]
     );
+}
+
+#[test]
+fn a_body_in_chunks_that_is_too_large_is_called_so() {
+    let shop = Shop::start();
+    let mut raw = shop.client.raw();
+    let size = (2 << 20) + 1;
+    let head = "POST /v1/shop/shelf/a/add HTTP/1.1\r\nhost: x\r\ntransfer-encoding: chunked";
+    let text = format!("{head}\r\n\r\n{size:x}\r\n{}\r\n0\r\n\r\n", " ".repeat(size));
+    _ = raw.write_all(text.as_bytes());
+    let status = BufReader::new(raw).lines().next().unwrap().unwrap();
+    assert!(status.starts_with("HTTP/1.1 413"), "{status}");
 }

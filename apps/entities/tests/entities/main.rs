@@ -4,5 +4,6 @@
 
 mod calls;
 mod operating;
+mod orders;
 mod shop;
 mod simulated;

@@ -1,7 +1,10 @@
 //! What fails, and what an operator does about it.
 
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicU8, Ordering};
+use std::time::Instant;
 
+use peer_ring_entities::EffectError;
 use peer_ring_entities::prelude::*;
 use peer_ring_testkit::http::Client;
 use peer_ring_testkit::{PATIENCE, until};
@@ -10,7 +13,7 @@ use serde_json::{Value, json};
 use crate::shop::{POISON, Shop};
 
 /// The first item of the list, once it is so.
-fn listed(shop: &mut Shop, is_so: impl Fn(&Value) -> bool) -> Value {
+pub fn listed(shop: &mut Shop, is_so: impl Fn(&Value) -> bool) -> Value {
     until("it is listed", PATIENCE, || is_so(&shop.admin("parked")["items"][0]));
     shop.admin("parked")["items"][0].take()
 }
@@ -19,7 +22,7 @@ fn is_parked(item: &Value) -> bool {
     item.is_object() && item["next_at_ms"].is_null()
 }
 
-fn mend(shop: &mut Shop, action: &str, item: &Value) -> Value {
+pub fn mend(shop: &mut Shop, action: &str, item: &Value) -> Value {
     let order = json!({"action": action, "ids": [item["id"]]}).to_string();
     shop.client.post("/v1/entity-admin/mend", &order).unwrap().json()["ids"].take()
 }
@@ -68,6 +71,69 @@ fn a_parked_timer_is_retried_and_stops_no_other() {
     POISON.lock().unwrap().remove("nightshade");
     mend(&mut shop, "retry", &item);
     shop.until_notes("a", json!(["good", "nightshade"]));
+}
+
+#[test]
+fn a_retry_delivers_the_message_that_it_names_and_no_other() {
+    let (mut shop, began) = (Shop::start(), Instant::now());
+    POISON.lock().unwrap().insert("foxglove".into());
+    shop.post("a/send", json!({"to": "b", "notes": ["foxglove"]}));
+    shop.post("c/send", json!({"to": "d", "notes": ["foxglove"]}));
+    until("both are parked", PATIENCE, || {
+        let list = shop.admin("parked");
+        (0..2).all(|at| is_parked(&list["items"][at]))
+    });
+    assert!(began.elapsed() > Duration::from_millis(3_500), "five attempts take four seconds");
+    POISON.lock().unwrap().remove("foxglove");
+    let item = listed(&mut shop, is_parked);
+    assert_eq!(mend(&mut shop, "retry", &item), json!([item["id"]]));
+    shop.until_notes(item["to"]["id"].as_str().unwrap(), json!(["foxglove"]));
+    assert_ne!(listed(&mut shop, is_parked)["id"], item["id"]);
+}
+
+#[test]
+fn a_retried_timer_has_five_new_attempts_and_a_discarded_one_is_gone() {
+    let mut shop = Shop::start();
+    POISON.lock().unwrap().insert("henbane".into());
+    shop.post("a/later", json!({"name": "bad", "in_ms": 0, "note": "henbane"}));
+    let item = listed(&mut shop, is_parked);
+    mend(&mut shop, "retry", &item);
+    assert_eq!(listed(&mut shop, is_parked)["attempts"], 5);
+    mend(&mut shop, "discard", &item);
+    assert_eq!(shop.admin("entity?type=shelf&id=a")["pending"], json!([]));
+}
+
+#[test]
+fn an_effect_that_panics_is_tried_again() {
+    async fn jammed(_: EffectId, _: crate::shop::Print) -> Result<(), EffectError> {
+        panic!("jammed")
+    }
+    let server = Shop::configure(Server::new(), &[]).entities(crate::shop::shop());
+    let mut shop = Shop::run(server.effect(jammed));
+    shop.post("a/print", json!({"note": "n"}));
+    let item = listed(&mut shop, |it| it["attempts"].as_u64() >= Some(2));
+    assert_eq!(item["error"], "its function panicked: jammed");
+}
+
+#[test]
+fn a_running_effect_is_leased_beyond_its_timeout_and_a_stop_waits_for_it() {
+    static STEPS: AtomicU8 = AtomicU8::new(0);
+    async fn slow(_: EffectId, _: crate::shop::Print) -> Result<(), EffectError> {
+        STEPS.fetch_add(1, Ordering::SeqCst);
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        STEPS.fetch_add(1, Ordering::SeqCst);
+        Ok(())
+    }
+    let server = Shop::configure(Server::new(), &[]).entities(crate::shop::shop());
+    let mut shop = Shop::run(server.effect(slow));
+    shop.post("a/print", json!({"note": "n"}));
+    until("it has begun", PATIENCE, || STEPS.load(Ordering::SeqCst) > 0);
+    let shown = shop.admin("entity?type=shelf&id=a");
+    let lease_end = shown["changed_at_ms"].as_u64().unwrap() + 25_000;
+    let next = shown["pending"][0]["next_at_ms"].as_u64();
+    assert!(next.is_none_or(|it| it >= lease_end), "{shown}");
+    shop.runtime.block_on(shop.running.stop());
+    assert_eq!(STEPS.load(Ordering::SeqCst), 2);
 }
 
 #[test]

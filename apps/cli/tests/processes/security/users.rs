@@ -9,6 +9,7 @@ use peer_ring_testkit::{PATIENCE, until};
 use tempfile::TempDir;
 
 use super::{add_user, fail, succeed};
+use crate::backup::Backup;
 use crate::harness::growing::Growing;
 
 const ORDERS: [&str; 7] = [
@@ -218,6 +219,22 @@ fn a_restore_without_every_right_that_it_needs_writes_nothing() {
     fail(&command("backup --overwrite", "reader", &node.reader), "lacks the right read:other");
     succeed(&command("backup --overwrite --skip-namespace other", "reader", &node.reader));
     assert!(succeed(&command("restore", "writer", &node.writer)).contains("restored 1 key"));
+}
+
+#[test]
+fn a_restore_skips_the_budgets_that_its_user_may_not_write() {
+    let (node, backup) = (Guarded::start(), Backup::new());
+    node.http(&node.tenant).post("/v1/limiter/keys/k?limit=9&period=99y", "").unwrap();
+    let (command, http) =
+        (format!("backup --user tenant --password {}", node.tenant), node.cluster.http(0));
+    backup.expect(&command, http, 0, "app limiter: 1 record");
+    let command = format!("restore --user writer --password {}", node.writer);
+    backup.expect(
+        &command,
+        http,
+        0,
+        "skipping app limiter: this user lacks the right write:limiter",
+    );
 }
 
 #[test]
