@@ -49,7 +49,8 @@ def longest_write_s(node: Node, is_over: threading.Event, longest: list[float]) 
 
 
 def stall(binary: str, nodes: list[Node], file: pathlib.Path) -> str:
-    is_over, times = threading.Event(), []
+    is_over = threading.Event()
+    times: list[float] = []
     clients = [threading.Thread(target=longest_write_s, args=(node, is_over, times)) for node in nodes]
     for client in clients:
         client.start()
@@ -69,7 +70,8 @@ def main(binary: str) -> None:
         with three_nodes(binary) as nodes:
             # Half of each value is random.
             values = (base64.b64encode(random.randbytes(36)).decode() + "v" * 52 for _ in range(KEYS))
-            output("redis-cli", "-p", nodes[0].resp, "--pipe", given="".join(f"SET key:{at} {it}\r\n" for at, it in enumerate(values)))
+            commands = "".join(f"SET key:{at} {it}\r\n" for at, it in enumerate(values))
+            output("redis-cli", "-p", nodes[0].resp, "--pipe", given=commands)
             time.sleep(10)
             for flags in ["--no-snapshot"], []:
                 cost = run(binary, nodes, "backup", file, "--overwrite", *flags)
