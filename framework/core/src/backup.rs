@@ -41,10 +41,8 @@ use thiserror::Error;
 pub use barrier::{Barrier, Register};
 pub use page::{RawRecord, unpack};
 
-use crate::app::{Plan, encode};
-use crate::coordinator::Ask;
-use crate::id::{AppId, Epoch};
-use crate::key::{Key, Partitions};
+use crate::id::AppId;
+use crate::key::Key;
 
 /// The id under which the commands travel. An earlier release refuses it as that of an unknown app.
 pub const APP: AppId = AppId(1);
@@ -176,22 +174,6 @@ pub enum Lost {
     /// The snapshot has found the app's gate closed.
     #[error("it is being restored, or its restore was interrupted and must be run again")]
     Restoring,
-}
-
-impl Command {
-    /// The request that takes it to `register`, in a ring with these `partitions`.
-    #[must_use]
-    pub fn ask(&self, partitions: Partitions, (partition, n): Register, timeout: Duration) -> Ask {
-        Ask {
-            app: APP,
-            key: partitions.start(partition),
-            plan: Plan::change(n),
-            namespace: None,
-            defined_at: Epoch::NONE,
-            command: encode(self),
-            timeout,
-        }
-    }
 }
 
 /// The table key of the gate of `app`, in the partition that begins at `start`.

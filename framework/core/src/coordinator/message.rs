@@ -4,12 +4,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::app::{AppPanic, Plan};
+use crate::app::{AppPanic, Plan, encode};
+use crate::backup::{self, Register};
 use crate::change::{Relayed, Task, TaskResult};
 use crate::entry::Entry;
 use crate::failure::Failure;
 use crate::id::{AppId, CallerId, Epoch, NamespaceId, PartitionId, RequestId, Seat};
-use crate::key::Key;
+use crate::key::{Key, Partitions};
 use crate::peer::{GivenStamp, Request, Response};
 use crate::record::Version;
 use crate::refusal::Refusal;
@@ -33,6 +34,22 @@ pub struct Ask {
     pub command: Bytes,
     /// How long the caller waits.
     pub timeout: Duration,
+}
+
+impl backup::Command {
+    /// The request that takes it to `register`, in a ring with these `partitions`.
+    #[must_use]
+    pub fn ask(&self, partitions: Partitions, (partition, n): Register, timeout: Duration) -> Ask {
+        Ask {
+            app: backup::APP,
+            key: partitions.start(partition),
+            plan: Plan::change(n),
+            namespace: None,
+            defined_at: Epoch::NONE,
+            command: encode(self),
+            timeout,
+        }
+    }
 }
 
 /// A coordinator's inputs.
