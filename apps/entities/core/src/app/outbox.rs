@@ -21,7 +21,8 @@
 //! 5. A floor expires `marks_for` after its own time. Where there is none, the receiver assumes the highest that could have
 //!    expired, by its clock or by what its table has collected.
 //!
-//! A run that is refused is read again, with the clock raised above the floor. So wrong clocks cost a round, and never a repeat.
+//! A run that is refused is read again, with the clock raised above the floor and the receiver's time. So wrong clocks cost a
+//! round, and never a repeat.
 //!
 //! A restore sets both sides back. So nothing that a courier has read before it is acted on, nor anything so old that the
 //! partition may have forgotten a restore since.
@@ -239,7 +240,7 @@ impl EntityApp {
         let mut mark = self.mark(records, &key)?;
         let floor = mark.floor.max(outdated(records));
         if planted!("entity-floor-is-ignored", run.read_at <= floor, false) {
-            return Ok(Reply::Stale { floor });
+            return Ok(Reply::Stale { floor: fresh(records, floor) });
         }
         let (mut ran, mut refused, mut bytes, mut error) = (0, 0, 0, None);
         let skipped = planted!("entity-mark-is-ignored", mark.last, Stamp::ZERO);
@@ -302,7 +303,7 @@ impl EntityApp {
                 Chore::Ack { at, .. } | Chore::Release { at, .. } | Chore::Close { at, .. }
                     if at <= outdated =>
                 {
-                    Ok(Next::Chore(Chore::Read { floor: outdated }))
+                    Ok(Next::Chore(Chore::Read { floor: fresh(records, outdated) }))
                 }
                 Chore::Read { floor } => {
                     acknowledge(records, &pair, &key, (Stamp::ZERO, None), floor.max(outdated))
@@ -348,6 +349,11 @@ impl EntityApp {
 /// The latest reading that this partition does not act on.
 fn outdated(records: &mut Records<'_>) -> Stamp {
     records.restored_at().max(Stamp::at(Wall(records.wall().0.saturating_sub(READING_AGE_MAX_MS))))
+}
+
+/// What the next reading must exceed. A floor that follows the clock would have passed one that is just above it.
+fn fresh(records: &Records<'_>, floor: Stamp) -> Stamp {
+    floor.max(Stamp::at(records.wall()))
 }
 
 fn acknowledge(
