@@ -91,9 +91,13 @@ impl Acceptor {
 
     /// Notes a step that was granted to a proposer. The second slot of a ballot has its first commands. Its start ends when
     /// those are accepted: the next proposer would finish them, and the notice of their decision may be lost.
-    fn note_step(&mut self, now: Now, n: u8, from: Origin, slot_number: u64) {
-        let is_starting = from != Origin::Here && slot_number < 2;
+    fn note_step(&mut self, now: Now, n: u8, from: Origin, slot: Slot) {
+        let is_starting = from != Origin::Here && slot.number < 2;
         let register = self.registers.entry(n);
+        // The last decision of an outbid proposer ends no start. Otherwise it would outbid its rival at once, again and again.
+        if slot.ballot < register.promised {
+            return;
+        }
         register.rival_due_at = is_starting.then(|| now.tick + START_STEP_MAX);
         register.bulky_due_at.take_if(|_| !is_starting);
     }
@@ -152,7 +156,7 @@ impl ReplicaStore {
             }
             Step::Prepare(ballot) => match self.acceptor.change(n).promise(*ballot, id) {
                 Ok(()) => {
-                    self.acceptor.note_step(now, n, from, 0);
+                    self.acceptor.note_step(now, n, from, Slot { ballot: *ballot, number: 0 });
                     let snapshot = self.snapshot(n)?;
                     let undecided = snapshot.undecided.as_deref();
                     for batch in undecided.into_iter().chain([&snapshot.decided]) {
@@ -226,7 +230,7 @@ impl ReplicaStore {
         changes::check_credible(&batch.writes)?;
         previous.map_or(Ok(()), |previous| self.apply_previous(now, n, previous, out))?;
         self.accept(now, n, (slot, batch), out)?;
-        self.acceptor.note_step(now, n, from, slot.number);
+        self.acceptor.note_step(now, n, from, slot);
         self.acceptor.allow_for(now, n, from, batch);
         Ok(true)
     }
@@ -290,7 +294,7 @@ impl ReplicaStore {
             self.announce(&batch.writes, out);
         }
         self.apply_undecided(now, n, out);
-        self.acceptor.note_step(now, n, from, slot.number);
+        self.acceptor.note_step(now, n, from, slot);
     }
 
     fn apply_previous(

@@ -235,6 +235,22 @@ fn a_rival_has_started_once_its_second_slot_is_accepted() {
 }
 
 #[test]
+fn a_decision_under_an_outbid_ballot_does_not_end_a_rivals_start() {
+    let mut world = World::agreed();
+    let (previous, batch) = (Previous::Slot(slot(1)), batch(20, &[]));
+    let higher = slot(2).ballot.next(slot(2).ballot.epoch(), 1);
+    for step in [
+        Step::Propose { slot: slot(2), previous, batch },
+        Step::Prepare(higher),
+        Step::Decide(slot(2)),
+    ] {
+        let request = Request::Change(ChangeRequest { partition: PartitionId(0), n: 3, step });
+        world.tell(In::Request { from: world.peer(), id: ID, epoch: world.since(), request });
+    }
+    assert!(world.store.acceptor.has_rival(world.now, 3, Duration::ZERO, true));
+}
+
+#[test]
 fn a_late_batch_is_accepted_only_under_a_new_ballot() {
     let is_accepted = |slot: Slot, key, stamp| {
         let mut world = World::agreed();
