@@ -94,7 +94,7 @@ impl Acceptor {
     fn note_step(&mut self, now: Now, n: u8, from: Origin, slot: Slot) {
         let is_starting = from != Origin::Here && slot.number < 2;
         let register = self.registers.entry(n);
-        // The last decision of an outbid proposer ends no start. Otherwise it would outbid its rival at once, again and again.
+        // An outbid proposer may still decide its last batch. Its rival is starting all the same, and must be left alone.
         if slot.ballot < register.promised {
             return;
         }

@@ -351,7 +351,7 @@ fn outdated(records: &mut Records<'_>) -> Stamp {
     records.restored_at().max(Stamp::at(Wall(records.wall().0.saturating_sub(READING_AGE_MAX_MS))))
 }
 
-/// What the next reading must exceed. A floor that follows the clock would have passed one that is just above it.
+/// What the next reading must exceed. Floors rise with the clock, so a reading just above one would be refused again.
 fn fresh(records: &Records<'_>, floor: Stamp) -> Stamp {
     floor.max(Stamp::at(records.wall()))
 }
