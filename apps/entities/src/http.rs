@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use axum::body::{Body, HttpBody, to_bytes};
+use axum::body::Body;
 use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::extract::{Path, Query, State};
 use axum::http::{HeaderMap, StatusCode};
@@ -11,10 +11,9 @@ use axum::routing::get;
 use axum::{Json, Router};
 use peer_ring_entities_core::EntityError;
 use peer_ring_entities_core::internal::Address;
-use peer_ring_server::fronts::HttpError;
+use peer_ring_server::fronts::{HttpError, read_body};
 use serde::Deserialize;
 use serde_json::Value;
-use tokio::time::timeout;
 
 use crate::remote::Remote;
 
@@ -54,17 +53,7 @@ async fn change(
         headers.get("idempotency-key").map(|it| str::from_utf8(it.as_bytes()).map(str::to_owned));
     let request_id =
         request_id.transpose().map_err(|_| bad_request("the Idempotency-Key is not UTF-8"))?;
-    let too_large =
-        || error(&EntityError::TooLarge(format!("the body has more than {BODY_BYTES_MAX} bytes")));
-    if body.size_hint().lower() > BODY_BYTES_MAX as u64 {
-        return Err(too_large());
-    }
-    let is_chunked = body.size_hint().upper().is_none();
-    let body = match timeout(body_timeout, to_bytes(body, BODY_BYTES_MAX)).await {
-        Ok(Ok(body)) => body,
-        Ok(Err(_)) if is_chunked => return Err(too_large()),
-        Ok(Err(_)) | Err(_) => return Err(HttpError::no_body(body_timeout)),
-    };
+    let body = read_body(body, BODY_BYTES_MAX, body_timeout).await?;
     call(&remote, target, &body, request_id, false).await
 }
 

@@ -1,14 +1,13 @@
 //! An app's commands and replies as JSON over HTTP.
 
-use axum::body::{Body, HttpBody, to_bytes};
+use axum::body::Body;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use axum::{Json, Router};
 use peer_ring::App;
-use peer_ring_fronts::HttpError;
-use tokio::time::timeout;
+use peer_ring_fronts::{HttpError, read_body};
 
 use crate::handle::AppHandle;
 
@@ -34,13 +33,7 @@ async fn ask<A: App<Command: Sync> + Sync>(
             "nothing was done: this route takes no Idempotency-Key, and a retry may apply twice";
         return Err(HttpError::new(StatusCode::BAD_REQUEST, "bad_request", message));
     }
-    if body.size_hint().lower() > BODY_BYTES_MAX as u64 {
-        let message = format!("nothing was done: the body has more than {BODY_BYTES_MAX} bytes");
-        return Err(HttpError::new(StatusCode::PAYLOAD_TOO_LARGE, "too_large", message));
-    }
-    let Ok(Ok(body)) = timeout(node.body_timeout(), to_bytes(body, BODY_BYTES_MAX)).await else {
-        return Err(HttpError::no_body(node.body_timeout()));
-    };
+    let body = read_body(body, BODY_BYTES_MAX, node.body_timeout()).await?;
     let command = serde_json::from_slice(&body).map_err(|error| {
         let message = format!("nothing was done: this is no command of {}: {error}", A::NAME);
         HttpError::new(StatusCode::BAD_REQUEST, "bad_command", message)

@@ -8,6 +8,7 @@
 
 mod app;
 mod backup;
+mod body;
 mod error;
 mod grpc;
 mod guard;
@@ -32,6 +33,7 @@ use peer_ring::security::FrontTls;
 use tokio::io::AsyncWriteExt;
 
 pub use app::{AppPaths, AppRoutes, Stop};
+pub use body::read_body;
 pub use error::HttpError;
 pub use guard::Requester;
 

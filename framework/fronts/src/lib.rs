@@ -78,7 +78,7 @@ pub use serving::{AppFronts, serve_app};
 #[doc(inline)]
 pub use {
     config::{FrontConfig, HttpConfig, RedisConfig},
-    http::{HttpError, Requester},
+    http::{HttpError, Requester, read_body},
     module::Module,
     options::{FrontOptions, FrontSettings, HttpSettings, RespSettings},
     redis::command::{Deferred, RedisCommand},

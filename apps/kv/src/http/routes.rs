@@ -20,7 +20,7 @@ use peer_ring_core::record::Version;
 use peer_ring_fronts::budget::{Budget, NoRoom, Share};
 use peer_ring_fronts::class::{Class, Outcome};
 use peer_ring_fronts::metrics::{CountedCommand, Metrics};
-use peer_ring_fronts::{HttpError, Limits, Requester};
+use peer_ring_fronts::{HttpError, Limits, Requester, read_body};
 use serde_json::json;
 
 use super::change::{self, Guards};
@@ -310,12 +310,13 @@ impl Api {
         }
         let mut share = self.budget.share();
         share.resize(in_memory(expected)).map_err(|NoRoom| Failure::Overloaded)?;
-        let whole = axum::body::to_bytes(body, in_memory(bytes_max));
-        match tokio::time::timeout(self.body_timeout, whole).await {
-            Ok(Ok(value)) => Ok((value, share)),
+        match read_body(body, in_memory(bytes_max), self.body_timeout).await {
+            Ok(value) => Ok((value, share)),
             // The body is cut off one byte past the limit.
-            Ok(Err(_)) if declared.is_none() => Err(too_large(bytes_max + 1).into()),
-            Ok(Err(_)) | Err(_) => Err(HttpError::no_body(self.body_timeout).into()),
+            Err(it) if it.status == StatusCode::PAYLOAD_TOO_LARGE => {
+                Err(too_large(bytes_max + 1).into())
+            }
+            Err(error) => Err(error.into()),
         }
     }
 }

@@ -14,19 +14,19 @@ mod problem;
 
 use std::time::Duration;
 
-use axum::body::{Body, HttpBody, to_bytes};
+use axum::body::Body;
 use axum::extract::State;
-use axum::http::{HeaderMap, Uri};
+use axum::http::{HeaderMap, StatusCode, Uri};
 use axum::response::{Html, Response};
 use axum::routing::get;
 use axum::{Extension, Json, Router};
 use peer_ring::security::Rights;
 use peer_ring_core::hlc::Stamp;
+use peer_ring_fronts::read_body;
 use peer_ring_kv::Namespace;
 use peer_ring_kv::fronts::Requester;
 use percent_encoding::percent_decode_str;
 use serde_json::{Value, json};
-use tokio::time::timeout;
 
 use crate::hub::service::NAME;
 use crate::message::{Filter, Refusal};
@@ -55,11 +55,10 @@ async fn publish(
 ) -> Result<Json<Value>, Problem> {
     parameters(&uri, &[])?;
     let bytes_max = pubsub.0.settings.message_bytes_max;
-    if body.size_hint().lower() > bytes_max as u64 {
-        return Err(Refusal::TooLarge(bytes_max).into());
-    }
-    let body = timeout(BODY_WITHIN, to_bytes(body, bytes_max)).await.or(Err(Problem::NoBody))?;
-    let body = body.or(Err(Refusal::TooLarge(bytes_max)))?;
+    let body = read_body(body, bytes_max, BODY_WITHIN).await.map_err(|it| match it.status {
+        StatusCode::PAYLOAD_TOO_LARGE => Refusal::TooLarge(bytes_max).into(),
+        _ => Problem::NoBody,
+    })?;
     Ok(Json(json!({ "receivers": pubsub.publish(after(TOPICS, &uri), body).await? })))
 }
 

@@ -14,7 +14,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::body::{Body, HttpBody, to_bytes};
+use axum::body::{Body, HttpBody};
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Extension, Path, Request, State};
 use axum::http::StatusCode;
@@ -34,6 +34,7 @@ use serde::de::DeserializeOwned;
 
 use super::{HttpError, Requester};
 use crate::budget::{Budget, NoRoom, Share};
+use crate::http::read_body;
 use crate::options::FrontSettings;
 
 /// How the paths begin. The routes check rights themselves.
@@ -137,11 +138,11 @@ impl Api {
         let bytes_max = self.backups.page_bytes_max();
         let declared = body.size_hint().upper().and_then(|it| usize::try_from(it).ok());
         let mut share = self.budget.share();
-        share.resize(declared.unwrap_or(bytes_max)).map_err(|NoRoom| Failure::Overloaded)?;
-        match tokio::time::timeout(self.body_timeout, to_bytes(body, bytes_max)).await {
-            Ok(Ok(bytes)) => Ok((bytes, share)),
-            Ok(Err(_)) | Err(_) => Err(HttpError::no_body(self.body_timeout)),
-        }
+        // A greater one is refused unread.
+        share
+            .resize(declared.unwrap_or(bytes_max).min(bytes_max))
+            .map_err(|NoRoom| Failure::Overloaded)?;
+        Ok((read_body(body, bytes_max, self.body_timeout).await?, share))
     }
 }
 

@@ -8,7 +8,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::body::{Body, HttpBody, to_bytes};
+use axum::body::{Body, HttpBody};
 use axum::extract::{Extension, Request, State};
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, Method, StatusCode, Uri, Version, header};
@@ -18,11 +18,11 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use peer_ring::admin::api::{NODE_HEADER, OperatePort};
 use peer_ring::admin::is_cross_origin;
 use peer_ring::security::{EVERY_NAMESPACE, Login, Rights, Users, Watched, audit};
-use tokio::time::timeout;
 
 use super::app::AppPaths;
 use super::error::HttpError;
 use super::traces;
+use crate::http::read_body;
 use crate::namespace::configured_name;
 use crate::node::Node;
 
@@ -120,10 +120,7 @@ impl Guard {
             // No route carries it out, and each has its own error.
             return Ok(Request::from_parts(head, body));
         }
-        let Ok(Ok(body)) = timeout(self.body_timeout, to_bytes(body, OPERATION_BYTES_MAX)).await
-        else {
-            return Err(HttpError::no_body(self.body_timeout));
-        };
+        let body = read_body(body, OPERATION_BYTES_MAX, self.body_timeout).await?;
         let line = format!("{} {}", route(&by.method, &by.uri), String::from_utf8_lossy(&body));
         audit::ordered(by.from, by.login.user.name(), line.trim_end());
         Ok(Request::from_parts(head, Body::from(body)))

@@ -48,7 +48,7 @@ impl Problem {
         };
         let message = match self {
             Self::Bad(why) => why,
-            Self::NoBody => "the body did not come in time".to_owned(),
+            Self::NoBody => "the body was incomplete, or did not come in time".to_owned(),
             Self::NoNamespace(name) => format!("there is no namespace {name:.64?}"),
             Self::NoRight => "the user has lost the right to read this".to_owned(),
             Self::Refused(why) => why.to_string(),
