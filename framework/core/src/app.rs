@@ -101,6 +101,9 @@ pub trait App: Clone + Send + 'static {
     /// A backup then need not compare the owners' records first.
     const HAS_ONLY_CHANGES: bool = false;
 
+    /// Whether its handler uses [`Records::era`]. A restore then leaves a small record in each partition.
+    const HAS_ERAS: bool = false;
+
     /// The command's key, which determines its partition.
     fn key(command: &Self::Command) -> Key;
 

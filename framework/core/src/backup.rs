@@ -24,7 +24,10 @@
 //!
 //! A **gate** is a record that says that an app is being restored in a partition (`replica/restoring.rs`). All gates are
 //! closed before the first record is loaded, and opened after the last. Its key is [`APP`], the app's id, and the partition's
-//! first position. Its value names the restore. All are big-endian.
+//! first position. Its value names the restore, and has an `l` added by the first load. Numbers are big-endian.
+//!
+//! An opened gate may leave the [era](crate::app::Records::era) under its key and an `e`: the number of changes of partitions
+//! so far, and the restore, in postcard. After a further change it is ignored, since only some partitions would have it.
 //!
 //! A split would leave the gate to only one of the parts, so a change of partitions waits for a restore. A snapshot of an app
 //! behind a closed gate cannot be read.
@@ -181,8 +184,15 @@ pub(crate) fn gate_key(app: AppId, start: u64) -> [u8; 16] {
     (u128::from(APP.0) << 96 | u128::from(app.0) << 64 | u128::from(start)).to_be_bytes()
 }
 
-/// The app and the position of the gate under a table key; `None` for any other record.
+/// The table key of the era behind that gate.
+pub(crate) fn era_key(app: AppId, start: u64) -> [u8; 17] {
+    let mut key = [b'e'; 17];
+    key[..16].copy_from_slice(&gate_key(app, start));
+    key
+}
+
+/// The app and the position of the gate or the era under a table key; `None` for any other record.
 pub(crate) fn split_gate_key(key: &[u8]) -> Option<(AppId, Key)> {
     let (app, start) = key.strip_prefix(&APP.0.to_be_bytes())?.split_first_chunk()?;
-    Some((AppId(u32::from_be_bytes(*app)), Key::at(u64::from_be_bytes(start.try_into().ok()?))))
+    Some((AppId(u32::from_be_bytes(*app)), Key::at(u64::from_be_bytes(*start.first_chunk()?))))
 }

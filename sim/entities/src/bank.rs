@@ -25,6 +25,10 @@ pub const BUGS: &[(&str, &[&str])] = &[
     ("entity-release-drops-a-later-mark", &[ONCE, MONEY]),
     ("entity-close-drops-a-later-message", &[ONCE, MONEY, "leftover"]),
     ("entity-message-overtakes", &[ONCE, MONEY, "drained"]),
+    ("entity-delivery-outlives-a-restore", &[ONCE, MONEY, "leftover"]),
+    ("entity-ack-outlives-a-restore", &[ONCE, MONEY, "leftover"]),
+    ("entity-release-outlives-a-restore", &[ONCE, MONEY]),
+    ("entity-eras-must-be-equal", &["drained"]),
     ("entity-timer-stays", &[ONCE, "drained"]),
     ("entity-replaced-timer-fires", &[ONCE]),
     ("entity-timer-fires-early", &["timer"]),
@@ -217,7 +221,8 @@ mod later {
 
 use later::{Account, Envelope};
 
-/// The bank, in clusters of three to seven nodes. One run in eight may destroy a majority's state.
+/// The bank, in clusters of three to seven nodes. One run in eight may destroy a majority's state, and a quarter of the
+/// others have backups and restores.
 #[must_use]
 pub fn subject() -> EntitySubject {
     let newest = Entities::new("bank").with::<Account>().with::<former::Envelope>();

@@ -11,6 +11,7 @@ mod at_rest;
 pub mod bank;
 mod campaign;
 mod couriers;
+mod operator;
 mod settle;
 mod subject;
 

@@ -22,10 +22,14 @@ use peer_ring_sim_core::world::{NodeIndex, ServiceEvent, World};
 
 use crate::at_rest::{self, AtRest};
 use crate::couriers::{Couriers, Mocks, Release};
+use crate::operator::Operator;
 use crate::settle::{self, Settling, Step};
 
 /// So short that released marks expire amid the faults.
 const MARKS_FOR: Duration = Duration::from_millis(300);
+
+/// A minute.
+const OPERATOR_STEPS_MAX: u32 = 240;
 
 const CLAIMS: Claims = &[
     (
@@ -38,6 +42,7 @@ const CLAIMS: Claims = &[
     ("leftover", "messages leave no record behind"),
     ("timer", "no timer fires early"),
     ("effect id", "an id stands for one effect"),
+    ("restore", "on a healed cluster, a backup or a restore comes to its end"),
     ("upgrade", "a new version serves only when every member has it"),
 ];
 
@@ -46,7 +51,7 @@ const CLAIMS: Claims = &[
 pub struct EntitySubject {
     pub(crate) app: EntityApp,
     pub(crate) former: Option<EntityApp>,
-    /// `None` draws them, and also whether a run has two releases, and may lose a majority's state.
+    /// `None` draws them, and also whether a run has two releases, has restores, and may lose a majority's state.
     pub(crate) sizes: Option<Sizes>,
     pub(crate) workload: Option<Box<Workload>>,
     pub(crate) first: Vec<AnyCall>,
@@ -64,12 +69,15 @@ pub(crate) type Check = dyn Fn(&AtRest<'_>) -> Result<(), String> + Sync;
 pub struct Settings {
     has_two_releases: bool,
     allows_losses: bool,
+    /// The milliseconds between the jobs of an operator who backs up and restores, if there is one.
+    restores_every_ms: Option<u64>,
 }
 
 /// The state of a run outside its records.
 #[derive(Default)]
 pub struct Memory {
     couriers: Couriers,
+    operator: Operator,
     settling: Settling,
     /// How often each node had been started when the upgrade began.
     starts: Vec<u32>,
@@ -152,7 +160,10 @@ impl Subject for EntitySubject {
         let has_two_releases =
             self.former.is_some() && (self.sizes.is_some() || stream.below(2) == 0);
         let allows_losses = self.sizes.is_none() && stream.below(8) == 0;
-        (self.sizes.unwrap_or(drawn), Settings { has_two_releases, allows_losses })
+        let has_restores = self.sizes.is_none() && !allows_losses && stream.below(4) == 0;
+        let restores_every_ms = has_restores.then(|| stream.within(200..=2_000));
+        let settings = Settings { has_two_releases, allows_losses, restores_every_ms };
+        (self.sizes.unwrap_or(drawn), settings)
     }
 
     fn caller<'a>(&'a self, _: &'a Settings, _: &mut Stream) -> Caller<'a, Self::Call> {
@@ -198,11 +209,18 @@ impl Subject for EntitySubject {
 
     fn serve(
         &self,
-        _: &Settings,
+        settings: &Settings,
         memory: &mut Memory,
         (world, node): (&mut World, NodeIndex),
         event: ServiceEvent,
     ) -> Result<(), Violation> {
+        if let Some(every_ms) = settings.restores_every_ms {
+            if let ServiceEvent::Reply(number, reply) = &event {
+                memory.operator.take(world.now().at, *number, reply);
+            }
+            let pause = (!memory.couriers.is_healed).then_some(Duration::from_millis(every_ms));
+            memory.operator.work(world, node, pause);
+        }
         let release = self.release(memory, world, node);
         memory.couriers.serve((world, node), &release, event)
     }
@@ -212,11 +230,23 @@ impl Subject for EntitySubject {
         settings: &Settings,
         memory: &mut Memory,
         world: &mut World,
-        _: u32,
+        step: u32,
     ) -> Result<Option<Duration>, Violation> {
         memory.couriers.is_healed = true;
         if world.is_stunted() {
             return Ok(None);
+        }
+        if !memory.operator.is_idle() {
+            if step > OPERATOR_STEPS_MAX {
+                return Err(Violation::of_liveness(
+                    "restore",
+                    "a backup or restore does not end".into(),
+                ));
+            }
+            Vec::from_iter(world.up())
+                .into_iter()
+                .for_each(|it| memory.operator.work(world, it, None));
+            return Ok(Some(Duration::from_millis(250)));
         }
         let starts = world.nodes().map(|node| world.starts(node)).collect();
         let step = memory.settling.step(world, settings.has_two_releases, &memory.couriers)?;
@@ -332,8 +362,13 @@ impl Subject for EntitySubject {
 
     fn read_settings(&self, words: &str) -> Result<Settings, String> {
         let has = |word| words.split(' ').any(|it| it == word);
-        let settings =
-            Settings { has_two_releases: has("two-releases"), allows_losses: has("losses") };
+        let every =
+            words.split(' ').find_map(|it| it.strip_prefix("restores=")?.strip_suffix("ms"));
+        let settings = Settings {
+            has_two_releases: has("two-releases"),
+            allows_losses: has("losses"),
+            restores_every_ms: every.and_then(|it| it.parse().ok()),
+        };
         if settings.to_string() == words {
             Ok(settings)
         } else {
@@ -357,9 +392,11 @@ impl Subject for EntitySubject {
 
 impl fmt::Display for Settings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let restores = self.restores_every_ms.map(|it| format!("restores={it}ms"));
         let words = [
             self.has_two_releases.then_some("two-releases"),
             self.allows_losses.then_some("losses"),
+            restores.as_deref(),
         ];
         f.write_str(&Vec::from_iter(words.into_iter().flatten()).join(" "))
     }

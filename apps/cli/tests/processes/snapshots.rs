@@ -6,6 +6,7 @@ use std::time::Duration;
 use std::{fs, thread};
 
 use peer_ring::{App, Key, Plan, Records, Wall};
+use peer_ring_core::backup::RawRecord;
 use peer_ring_server::{RunningServer, Server};
 use peer_ring_testkit::PATIENCE;
 use peer_ring_testkit::http::Client;
@@ -157,6 +158,7 @@ enum Note {
 impl<const IS_PLACED: bool> App for Notes<IS_PLACED> {
     const NAME: &'static str = if IS_PLACED { "notes" } else { "scraps" };
     const POSITION: Option<fn(&[u8]) -> Key> = if IS_PLACED { Some(Key::new) } else { None };
+    const HAS_ERAS: bool = IS_PLACED;
     type Command = Note;
     /// The note's expiry time, and whether the app is being restored.
     type Reply = (Option<u64>, bool);
@@ -205,17 +207,30 @@ impl Desk {
     }
 
     fn with(server: Server, partitions: u32, more: &str) -> Self {
+        let desk = Self::among(server, (&[free_address()], 0), partitions, more);
+        desk.runtime.block_on(desk.server.ready()).unwrap();
+        desk
+    }
+
+    /// The node `at` one of these addresses, which is not ready yet.
+    fn among(
+        server: Server,
+        (all, at): (&[SocketAddr], usize),
+        partitions: u32,
+        more: &str,
+    ) -> Self {
         let (folder, runtime) = (tempfile::tempdir().unwrap(), Runtime::new().unwrap());
-        let (peers, http, file) = (free_address(), free_address(), folder.path().join("node.yml"));
+        let (peers, http, file) = (all[at], free_address(), folder.path().join("node.yml"));
+        let member = |(it, address)| format!("{{name: n{it}, address: '{address}'}}");
+        let members = Vec::from_iter(all.iter().enumerate().map(member)).join(", ");
         let text = format!(
-            "node: {{name: n1, threads: 1}}\nlisten: {{peers: '{peers}', http: '{http}'}}\n\
+            "node: {{name: n{at}, threads: 1}}\nlisten: {{peers: '{peers}', http: '{http}'}}\n\
              ring: {{partitions: {partitions}}}\n\
-             discovery: {{static: {{members: [{{name: n1, address: '{peers}'}}]}}}}\n{more}"
+             discovery: {{static: {{members: [{members}]}}}}\n{more}"
         );
         fs::write(&file, text).unwrap();
         let server = server.variables(&[]).config(file);
         let server = runtime.block_on(server.start()).unwrap();
-        runtime.block_on(server.ready()).unwrap();
         Self { server, http, runtime, _folder: folder }
     }
 
@@ -343,6 +358,66 @@ fn an_interrupted_restore_shows_to_its_app_and_is_run_again_without_a_flag() {
     backup.expect("restore", desk.http, 0, "app notes: 1 record");
     assert!(desk.has::<true>("saved") && !desk.has::<true>("later"));
     assert_eq!(step("clear"), 409);
+}
+
+#[test]
+fn a_late_copy_of_a_step_undoes_no_later_one() {
+    let desk = Desk::start(1);
+    let step = |step: &str, body: &[u8]| {
+        let (path, body) = (
+            format!("/v1/backup/restores/7/0/1/notes/{step}"),
+            body.iter().map(|it| char::from(*it)),
+        );
+        Client::new(desk.http).post(&path, &String::from_iter(body)).unwrap().status
+    };
+    let mut note = Vec::new();
+    RawRecord { key: b"saved", value: b"text", expires: 0 }.pack(&mut note);
+    until("the gate is closed", PATIENCE, || step("replace", b"") == 200);
+    assert_eq!([step("clear", b""), step("load", &note)], [200; 2]);
+    assert_eq!(["replace", "clear", "open", "replace"].map(|it| step(it, b"")), [200; 4]);
+    assert_eq!(desk.ask::<true>(Note::Get("saved".into())), (Some(0), false));
+}
+
+/// An app with plain writes, which a deaf node acknowledges and does not store, as if they had not reached it.
+#[derive(Clone)]
+struct Hearsay {
+    is_deaf: bool,
+}
+
+impl App for Hearsay {
+    const NAME: &'static str = "hearsay";
+    type Command = u8;
+    type Reply = ();
+
+    fn key(number: &u8) -> Key {
+        Key::new(&[*number])
+    }
+
+    fn plan(&self, _: &u8) -> Plan {
+        Plan::write(3, 3)
+    }
+
+    fn handle(&mut self, records: &mut Records<'_>, number: u8) {
+        if !self.is_deaf {
+            records.put([number], "text");
+        }
+    }
+}
+
+#[test]
+fn a_backup_has_the_plain_writes_that_a_proposer_has_missed() {
+    let peers = [(); 3].map(|()| free_address());
+    let start = |at| {
+        let server = Server::new().app(Hearsay { is_deaf: at == 0 });
+        Desk::among(server, (&peers, at), 8, "transfers: {exchange_every_ms: 0}")
+    };
+    let (desks, backup) = ([0, 1, 2].map(start), Backup::new());
+    desks.iter().for_each(|it| it.runtime.block_on(it.server.ready()).unwrap());
+    // A new proposer copies from a majority anyway.
+    backup.expect("backup", desks[1].http, 0, "0 records");
+    let hearsay = desks[1].server.handle::<Hearsay>();
+    (0..40).for_each(|it| desks[1].runtime.block_on(hearsay.ask(it)).unwrap());
+    backup.expect("backup --overwrite", desks[1].http, 0, "40 records");
 }
 
 #[test]

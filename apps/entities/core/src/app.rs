@@ -96,6 +96,7 @@ impl App for EntityApp {
     const ANNOUNCED: Option<&'static [u8]> = Some(keys::ANNOUNCED);
     const HAS_QUERIES: bool = true;
     const HAS_ONLY_CHANGES: bool = true;
+    const HAS_ERAS: bool = true;
 
     fn key(command: &Command) -> Key {
         command.position()

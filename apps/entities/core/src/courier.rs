@@ -124,6 +124,8 @@ pub struct Courier {
     peeks_under_way: usize,
     /// The partitions whose last command has failed, each with the time of its next probe.
     failing: BTreeMap<PartitionId, Instant>,
+    /// The last era that each partition was found in, with a stamp of that time. Its later records are of that era or a later one.
+    eras: BTreeMap<PartitionId, (u64, Stamp)>,
     /// The effects that are claimed or being claimed, and those that wait for their place.
     effects_running: usize,
     effects_waiting: VecDeque<Bytes>,
@@ -156,6 +158,7 @@ impl Courier {
             last_number: 0,
             peeks_under_way: 0,
             failing: BTreeMap::new(),
+            eras: BTreeMap::new(),
             effects_running: 0,
             effects_waiting: VecDeque::new(),
             holds_timers: false,

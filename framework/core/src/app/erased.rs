@@ -64,6 +64,11 @@ pub trait ErasedApp: Send {
         false
     }
 
+    /// See [`App::HAS_ERAS`].
+    fn has_eras(&self) -> bool {
+        false
+    }
+
     /// See [`App::namespace_of_record`].
     fn namespace_of_record<'k>(&self, _: &'k [u8]) -> Option<&'k str> {
         None
@@ -209,6 +214,10 @@ impl<A: App> ErasedApp for A {
 
     fn has_only_changes(&self) -> bool {
         A::HAS_ONLY_CHANGES
+    }
+
+    fn has_eras(&self) -> bool {
+        A::HAS_ERAS
     }
 
     fn namespace_of_record<'k>(&self, key: &'k [u8]) -> Option<&'k str> {

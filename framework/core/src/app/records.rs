@@ -20,7 +20,7 @@ use serde::de::DeserializeOwned;
 
 use crate::actor::Wall;
 use crate::app::seen;
-use crate::backup::gate_key;
+use crate::backup::{era_key, gate_key};
 use crate::codec::{Undecodable, decode, encode};
 use crate::entry::Entry;
 use crate::hlc::Stamp;
@@ -138,6 +138,8 @@ pub struct Records<'a> {
     pub(crate) epoch: Epoch,
     pub(crate) ring_epoch: Epoch,
     pub(crate) partition: (PartitionId, Partitions),
+    /// How often the number of partitions has changed.
+    pub(crate) partitioning: u32,
     pub(crate) marks: &'a Watermarks,
     /// Writes that are not in the table yet, in key order. A change sees those of the commands before
     /// it in its batch. A read only notes that it has met one of an undecided batch, and a plain write sees
@@ -403,22 +405,31 @@ impl Records<'_> {
     /// This is true in all partitions before the first record is deleted or loaded, and in each until the last is. An app
     /// whose records must agree with each other refuses its commands meanwhile.
     pub fn is_restoring(&mut self) -> bool {
-        self.restore_gate().is_some_and(|held| held.value.is_some())
-    }
-
-    /// When a restore of this app last ended in this partition. It is zero once the tombstones of that time are collected.
-    ///
-    /// What a service has read before then may not hold any more.
-    pub fn restored_at(&mut self) -> Stamp {
-        self.restore_gate().map_or(Stamp::ZERO, |held| held.freshness.version.stamp)
-    }
-
-    fn restore_gate(&mut self) -> Option<HeldRecord<'_>> {
-        self.effects.has_looked.set(true);
         let gate = gate_key(self.app, *self.positions().start());
+        self.select_table_key(&gate);
+        self.selected().is_some_and(|held| held.value.is_some())
+    }
+
+    /// A number that each restore of this app and each change of partitions replaces with a new one. It is zero before the
+    /// first, and needs [`App::HAS_ERAS`](crate::app::App::HAS_ERAS).
+    ///
+    /// What a service has read after some partition had begun this era still holds. What it has read before may not. All
+    /// partitions are in the same era, except after a restore that has given up, or a majority's loss.
+    pub fn era(&mut self) -> u64 {
+        let key = era_key(self.app, *self.positions().start());
+        self.select_table_key(&key);
+        let stored = self.selected().map(|held| {
+            held.cached().unwrap_or_else(|| self.abandon(vec![Bytes::copy_from_slice(&key)]))
+        });
+        let stored = stored.and_then(|it| decode::<(u32, u64)>(it.value?).ok());
+        let counts = |it: &(u32, u64)| it.0 == self.partitioning;
+        stored.filter(counts).map_or(self.partitioning.into(), |it| it.1)
+    }
+
+    fn select_table_key(&mut self, key: &[u8]) {
+        self.effects.has_looked.set(true);
         self.effects.scratch.clear();
-        self.effects.scratch.extend_from_slice(&gate);
-        self.selected()
+        self.effects.scratch.extend_from_slice(key);
     }
 
     /// Whether this is a change in a namespace that is not agreed. Its scans may miss plain writes.

@@ -45,7 +45,7 @@ impl Repartitioning {
         let (own, next) = (replicas.partitions(), ring.and_then(Ring::next_partitions));
         let mut budget = TURN_RECORDS_MAX;
         for (partition, store) in own.iter().zip(replicas.slots_mut()).skip(self.sorting.done) {
-            if next.is_some() && store.as_ref().is_some_and(|it| it.remembers_restore(now)) {
+            if next.is_some() && store.as_ref().is_some_and(|it| it.is_restoring()) {
                 self.sorting.at = Some(now.tick + RESTORE_PAUSE);
                 return false;
             }

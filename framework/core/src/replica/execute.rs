@@ -162,6 +162,7 @@ impl ReplicaStore {
             epoch,
             ring_epoch: self.place.ring_epoch(),
             partition: self.place.partition_among(),
+            partitioning: self.place.partitioning(),
             marks,
             pending,
             displaced: &self.displaced,

@@ -361,6 +361,11 @@ impl ReplicaPlace {
         self.ring.as_ref().map_or_else(whole, |ring| (self.partition, ring.partitions()))
     }
 
+    /// How often the number of partitions has changed.
+    pub fn partitioning(&self) -> u32 {
+        self.ring().map_or(0, |ring| ring.partitioning().generation)
+    }
+
     /// Whether this replica counts towards quorums. An outsider is not asked.
     pub fn counts(&self) -> bool {
         match self.role {

@@ -1,39 +1,25 @@
 //! A proposer's steps of a [restore](crate::backup): the gate, and the records that are deleted and loaded behind it.
 
 use std::ops::{Bound, ControlFlow};
-use std::time::Duration;
 
 use bytes::Bytes;
 
 use crate::actor::{Now, Wall};
 use crate::app::{Grant, Records, table_key};
-use crate::backup::{APP, Lost, Reply, Step, gate_key, unpack};
+use crate::backup::{APP, Lost, Reply, Step, era_key, gate_key, unpack};
+use crate::codec::encode;
 use crate::id::AppId;
 use crate::record::Version;
 use crate::refusal::Refusal;
 use crate::replica::page::Page;
 use crate::replica::{NotDone, ReplicaStore, Room};
-use crate::table::HeldRecord;
 use crate::table::page_size::{PAGE_BYTES_MAX, PAGE_RECORDS_MAX};
-
-/// For so long after a restore, no change of partitions makes [`Records::restored_at`] forget it.
-const REMEMBERED_FOR: Duration = Duration::from_secs(10);
 
 impl ReplicaStore {
     /// Whether the gate of any app is closed.
     pub(crate) fn is_restoring(&self) -> bool {
-        self.gates().any(|it| it.value.is_some())
-    }
-
-    /// Whether that is so, or has just been.
-    pub(crate) fn remembers_restore(&self, now: Now) -> bool {
-        let is_recent =
-            |it: HeldRecord<'_>| now.wall < it.freshness.version.stamp.wall().after(REMEMBERED_FOR);
-        self.is_restoring() || self.gates().any(is_recent)
-    }
-
-    fn gates(&self) -> impl Iterator<Item = HeldRecord<'_>> {
-        self.apps.names().filter_map(|name| self.table.get(&self.gate_key(AppId::of(name))))
+        let gate = |name| self.table.get(&self.gate_key(AppId::of(name)));
+        self.apps.names().filter_map(gate).any(|it| it.value.is_some())
     }
 
     pub(super) fn gate_key(&self, app: AppId) -> [u8; 16] {
@@ -59,16 +45,23 @@ impl ReplicaStore {
         version: Version,
         step: Step,
     ) -> Result<Result<Reply, Lost>, NotDone> {
-        self.apps.get(app).ok_or(Refusal::UnknownApp)?;
-        let own = Bytes::copy_from_slice(&self.gate_key(app));
-        let gate = Page::of(self.table.as_ref(), [own.clone()].into_iter()).into_records()?;
-        let is_closed = gate.iter().any(|it| it.record.value.is_some());
-        let is_own = gate.iter().any(|it| it.record.value.as_deref() == Some(&id.to_be_bytes()));
+        let has_eras = self.apps.get(app).ok_or(Refusal::UnknownApp)?.has_eras();
+        let (partition, partitions) = self.place.partition_among();
+        let start = partitions.start(partition).position();
+        let (gate_key, era_key) = (gate_key(app, start), era_key(app, start));
+        let (gate, era) = (self.value_under(&gate_key)?, self.value_under(&era_key)?);
+        let (gate_key, era_key) = (&gate_key[size_of::<AppId>()..], &era_key[size_of::<AppId>()..]);
+        let (closed, own_era) = (id.to_be_bytes(), encode(&(self.place.partitioning(), id)));
+        let loading = Bytes::from([&closed[..], b"l"].concat());
+        let (is_closed, is_own) =
+            (gate.is_some(), gate.as_ref().is_some_and(|it| it.starts_with(&closed)));
         let mut reply = Reply::Done;
         match step {
-            Step::Close { replaces } if replaces || is_own || !self.has_records(now, app) => {
-                let key = &own[size_of::<AppId>()..];
-                self.writer(now, APP, version).put(key, id.to_be_bytes().to_vec());
+            // A copy of a step may come after the next steps.
+            Step::Close { .. } if is_own || era.as_ref() == Some(&own_era) => {}
+            Step::Clear(_) if gate.as_ref() == Some(&loading) => {}
+            Step::Close { replaces } if replaces || !self.has_records(now, app) => {
+                self.writer(now, APP, version).put(gate_key, closed.to_vec());
             }
             Step::Survey | Step::Close { .. } => {
                 let has_records = self.has_records(now, app);
@@ -76,7 +69,13 @@ impl ReplicaStore {
             }
             Step::Open if !is_closed => {}
             _ if !is_own => return Ok(Err(Lost::Gate)),
-            Step::Open => self.delete_all(now, (APP, version), &[own]),
+            Step::Open => {
+                let mut records = self.writer(now, APP, version);
+                records.delete(gate_key);
+                if has_eras {
+                    records.put(era_key, own_era);
+                }
+            }
             Step::Clear(from) => {
                 let (mut keys, mut bytes, mut next) = (Vec::new(), 0, None);
                 self.scan_live(now, &table_key(app, b""), &from, |key| {
@@ -88,10 +87,14 @@ impl ReplicaStore {
                     keys.push(Bytes::copy_from_slice(key));
                     ControlFlow::Continue(())
                 });
-                self.delete_all(now, (app, version), &keys);
+                let mut records = self.writer(now, app, version);
+                keys.iter().for_each(|key| _ = records.delete(&key[size_of::<AppId>()..]));
                 reply = Reply::Page { records: Bytes::new(), next };
             }
             Step::Load(packed) => {
+                if gate.as_ref() != Some(&loading) {
+                    self.writer(now, APP, version).put(gate_key, loading);
+                }
                 let mut records = self.writer(now, app, version);
                 for record in unpack(&packed).ok_or(Refusal::BadCommand)? {
                     let expires = Some(Wall(record.expires)).filter(|at| at.0 != 0);
@@ -106,6 +109,12 @@ impl ReplicaStore {
         // Its own fields may be a cache of the records before.
         self.apps.renew(app, &self.spare_apps);
         Ok(Ok(reply))
+    }
+
+    fn value_under(&self, table_key: &[u8]) -> Result<Option<Bytes>, NotDone> {
+        let keys = [Bytes::copy_from_slice(table_key)].into_iter();
+        let records = Page::of(self.table.as_ref(), keys).into_records()?;
+        Ok(records.into_iter().find_map(|it| it.record.value))
     }
 
     /// Visits the table keys of the live records under `prefix`, from that prefix and `from` on.
@@ -123,11 +132,6 @@ impl ReplicaStore {
         });
     }
 
-    fn delete_all(&mut self, now: Now, (app, version): (AppId, Version), table_keys: &[Bytes]) {
-        let mut records = self.writer(now, app, version);
-        table_keys.iter().for_each(|key| _ = records.delete(&key[size_of::<AppId>()..]));
-    }
-
     /// The records of `app`, for the first change of a batch that writes.
     fn writer(&mut self, now: Now, app: AppId, version: Version) -> Records<'_> {
         self.effects.is_hint = false;
@@ -142,6 +146,7 @@ impl ReplicaStore {
             epoch: self.place.layout_epoch(),
             ring_epoch: self.place.ring_epoch(),
             partition: self.place.partition_among(),
+            partitioning: self.place.partitioning(),
             marks: &self.collector.marks,
             pending: &[],
             displaced: &self.displaced,

@@ -72,9 +72,10 @@ pub enum Reply {
         refused: u32,
         error: Option<(Stamp, EntityError)>,
     },
-    /// The messages were read before the receiver's floor, and must be read again.
+    /// The messages were read before the receiver's floor or its era, and must be read again.
     Stale {
         floor: Stamp,
+        era: u64,
     },
     /// The stamp of the change, and how each chore has ended.
     Chores(Stamp, Vec<Ended>),

@@ -24,8 +24,10 @@
 //! A run that is refused is read again, with the clock raised above the floor and the receiver's time. So wrong clocks cost a
 //! round, and never a repeat.
 //!
-//! A restore sets both sides back. So nothing that a courier has read before it is acted on, nor anything so old that the
-//! partition may have forgotten a restore since.
+//! # Why a restore is safe
+//!
+//! It sets both sides back, and no clock can tell whether a reading is older. So each reading names an
+//! [era](Records::era) for each side, which had begun before it. A side in another era has it read again.
 
 use std::time::Duration;
 
@@ -50,18 +52,24 @@ const CHANNEL_MESSAGES_MAX: u32 = 10_000;
 const CHANNEL_BYTES_MAX: u64 = 16 << 20;
 /// Messages and timers may fill it so many times as much. Two entities that are full for each other can then drain.
 pub(super) const OVERFILL: u32 = 8;
-/// The default grace period of tombstones, for which a partition knows of its last restore.
-const READING_AGE_MAX_MS: u64 = 10_000;
 /// A channel that waits is read again after this, in case a clock was set.
 const WAIT_MAX: Duration = Duration::from_secs(30);
 /// A command takes on no more work after it has written or read so much.
 const COMMAND_BYTES_MAX: usize = 1 << 20;
+
+/// The eras in which the sender and the receiver act on a reading.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Eras {
+    pub from: u64,
+    pub to: u64,
+}
 
 /// The first messages of a channel.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Run {
     /// The channel's clock when they were read.
     pub read_at: Stamp,
+    pub eras: Eras,
     pub messages: Vec<Sent>,
     /// Whether the channel has more.
     pub has_more: bool,
@@ -70,14 +78,14 @@ pub struct Run {
 /// A step that a courier takes after a delivery.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Chore {
-    /// Reads the channel, with its clock above `floor`.
-    Read { floor: Stamp },
-    /// Drops the messages up to `upto` of the run that was read `at` that clock, notes the error of the next, and reads on.
-    Ack { upto: Stamp, at: Stamp, error: Option<(Stamp, EntityError)> },
+    /// Reads the channel, with its clock above `floor`. The receiver may have told its `era`.
+    Read { floor: Stamp, era: Option<u64> },
+    /// Drops the messages up to `upto` of a run, notes the error of the next, and reads on.
+    Ack { upto: Stamp, eras: Eras, error: Option<(Stamp, EntityError)> },
     /// The channel was empty after the message `upto`, when its clock read `at`.
-    Release { upto: Stamp, at: Stamp },
+    Release { upto: Stamp, at: Stamp, eras: Eras },
     /// That release is done.
-    Close { upto: Stamp, at: Stamp },
+    Close { upto: Stamp, at: Stamp, eras: Eras },
 }
 
 /// What a channel needs next.
@@ -104,7 +112,7 @@ pub enum Ended {
 
 impl Chore {
     /// Only reads the next run.
-    pub const READ: Self = Self::Read { floor: Stamp::ZERO };
+    pub const READ: Self = Self::Read { floor: Stamp::ZERO, era: None };
 
     /// The entity in whose partition it runs.
     pub fn place<'a>(&self, pair: &'a Pair) -> &'a Address {
@@ -114,8 +122,8 @@ impl Chore {
     /// What follows if it has run in the change with this stamp, and the channel has no further message.
     pub fn usual_next(&self, stamp: Stamp) -> Option<Self> {
         match *self {
-            Self::Ack { upto, .. } => Some(Self::Release { upto, at: stamp }),
-            Self::Release { upto, at } => Some(Self::Close { upto, at }),
+            Self::Ack { upto, eras, .. } => Some(Self::Release { upto, at: stamp, eras }),
+            Self::Release { upto, at, eras } => Some(Self::Close { upto, at, eras }),
             Self::Read { .. } | Self::Close { .. } => None,
         }
     }
@@ -123,17 +131,19 @@ impl Chore {
 
 impl Channel {
     /// What it needs at the time `now`. Its first page, if it has any, is `page`.
-    pub(crate) fn next(self, now: Wall, page: Option<Vec<Sent>>) -> Next {
+    pub(crate) fn next(self, now: Wall, eras: Eras, page: Option<Vec<Sent>>) -> Next {
         let (read_at, has_more) = (self.clock, !self.pages.is_empty());
         match page {
-            _ if self.count == 0 => Next::Chore(Chore::Release { upto: self.last, at: self.clock }),
+            _ if self.count == 0 => {
+                Next::Chore(Chore::Release { upto: self.last, at: self.clock, eras })
+            }
             _ if self.due == PARKED => Next::Parked,
             _ if self.trouble.is_some() && self.due > now => {
                 Next::Wait(Duration::from_millis(self.due.0 - now.0).min(WAIT_MAX))
             }
-            Some(messages) => Next::Deliver(Run { read_at, messages, has_more }),
+            Some(messages) => Next::Deliver(Run { read_at, eras, messages, has_more }),
             None if has_more => Next::Wait(Duration::ZERO),
-            None => Next::Deliver(Run { read_at, messages: self.tail, has_more }),
+            None => Next::Deliver(Run { read_at, eras, messages: self.tail, has_more }),
         }
     }
 
@@ -238,9 +248,12 @@ impl EntityApp {
         let key = pair.mark_key();
         prefetch(records, || vec![key.clone(), pair.to.state_key()]);
         let mut mark = self.mark(records, &key)?;
-        let floor = mark.floor.max(outdated(records));
-        if planted!("entity-floor-is-ignored", run.read_at <= floor, false) {
-            return Ok(Reply::Stale { floor: fresh(records, floor) });
+        let era = records.era();
+        if planted!("entity-floor-is-ignored", run.read_at <= mark.floor, false)
+            || planted!("entity-delivery-outlives-a-restore", run.eras.to != era, false)
+        {
+            // Floors rise with the clock, so a reading just above this one would be refused again.
+            return Ok(Reply::Stale { floor: mark.floor.max(Stamp::at(records.wall())), era });
         }
         let (mut ran, mut refused, mut bytes, mut error) = (0, 0, 0, None);
         let skipped = planted!("entity-mark-is-ignored", mark.last, Stamp::ZERO);
@@ -280,9 +293,13 @@ impl EntityApp {
             records.wall().max(records.collected_to().wall()),
             Wall(0)
         );
+        Ok(Mark { last: Stamp::ZERO, floor: self.floor_until(expires.unwrap_or(expired)) })
+    }
+
+    /// The floor that expires at this time.
+    fn floor_until(&self, expires: Wall) -> Stamp {
         let kept_ms = u64::try_from(self.marks_for.as_millis()).unwrap_or(u64::MAX);
-        let floor = Stamp::at(Wall(expires.unwrap_or(expired).0.saturating_sub(kept_ms)));
-        Ok(Mark { last: Stamp::ZERO, floor })
+        Stamp::at(Wall(expires.0.saturating_sub(kept_ms)))
     }
 
     pub(super) fn do_chores(&self, records: &mut Records<'_>, chores: Vec<(Pair, Chore)>) -> Reply {
@@ -292,7 +309,7 @@ impl EntityApp {
         };
         let (keys, mut bytes) = (Vec::from_iter(chores.iter().map(key)), 0);
         prefetch(records, || keys.iter().collect());
-        let (outdated, stamp) = (outdated(records), records.version().unwrap_or_default().stamp);
+        let (here, stamp) = (records.era(), records.version().unwrap_or_default().stamp);
         let each = |((pair, chore), key): ((Pair, Chore), Vec<u8>)| {
             let is_here = records.positions().contains(&crate::keys::position(&key).position());
             if !is_here || bytes >= COMMAND_BYTES_MAX {
@@ -300,19 +317,32 @@ impl EntityApp {
             }
             let usual = chore.usual_next(stamp);
             let next = match chore {
-                Chore::Ack { at, .. } | Chore::Release { at, .. } | Chore::Close { at, .. }
-                    if at <= outdated =>
+                Chore::Ack { eras, .. } | Chore::Close { eras, .. }
+                    if planted!("entity-ack-outlives-a-restore", eras.from != here, false) =>
                 {
-                    Ok(Next::Chore(Chore::Read { floor: fresh(records, outdated) }))
+                    Ok(Next::Chore(Chore::READ))
                 }
-                Chore::Read { floor } => {
-                    acknowledge(records, &pair, &key, (Stamp::ZERO, None), floor.max(outdated))
+                Chore::Release { eras, .. }
+                    if planted!("entity-release-outlives-a-restore", eras.to != here, false) =>
+                {
+                    Ok(Next::Chore(Chore::Read { floor: Stamp::ZERO, era: Some(here) }))
                 }
-                Chore::Ack { upto, error, .. } => {
-                    acknowledge(records, &pair, &key, (upto, error), Stamp::ZERO)
+                Chore::Read { floor, era } => {
+                    let eras = Eras {
+                        from: here,
+                        to: planted!("entity-eras-must-be-equal", era, None).unwrap_or(here),
+                    };
+                    // The receiver would refuse an older reading.
+                    let floor = floor.max(self.floor_until(records.wall()));
+                    acknowledge(records, (&pair, &key), (Stamp::ZERO, None), (floor, eras))
                 }
-                Chore::Release { upto, at } => self.release(records, &key, upto, at),
-                Chore::Close { upto, at } => close(records, &key, upto, at),
+                Chore::Ack { upto, eras, error } => {
+                    acknowledge(records, (&pair, &key), (upto, error), (Stamp::ZERO, eras))
+                }
+                Chore::Release { upto, at, eras } => self
+                    .release(records, &key, upto, at)
+                    .map(|()| Next::Chore(Chore::Close { upto, at, eras })),
+                Chore::Close { upto, at, eras } => close(records, &key, (upto, at), eras),
             };
             match next {
                 Ok(Next::Chore(next)) if Some(&next) == usual.as_ref() => Ended::AsUsual,
@@ -336,32 +366,21 @@ impl EntityApp {
         key: &[u8],
         upto: Stamp,
         at: Stamp,
-    ) -> Result<Next, EntityError> {
+    ) -> Result<(), EntityError> {
         let mark = self.mark(records, key)?;
         if at > mark.floor && planted!("entity-release-drops-a-later-mark", mark.last <= upto, true)
         {
             records.put_until(key, Vec::new(), Some(Wall(at.wall().0 + 1).after(self.marks_for)));
         }
-        Ok(Next::Chore(Chore::Close { upto, at }))
+        Ok(())
     }
-}
-
-/// The latest reading that this partition does not act on.
-fn outdated(records: &mut Records<'_>) -> Stamp {
-    records.restored_at().max(Stamp::at(Wall(records.wall().0.saturating_sub(READING_AGE_MAX_MS))))
-}
-
-/// What the next reading must exceed. Floors rise with the clock, so a reading just above one would be refused again.
-fn fresh(records: &Records<'_>, floor: Stamp) -> Stamp {
-    floor.max(Stamp::at(records.wall()))
 }
 
 fn acknowledge(
     records: &mut Records<'_>,
-    pair: &Pair,
-    key: &[u8],
+    (pair, key): (&Pair, &[u8]),
     (upto, error): (Stamp, Option<(Stamp, EntityError)>),
-    floor: Stamp,
+    (floor, eras): (Stamp, Eras),
 ) -> Result<Next, EntityError> {
     let Some(mut channel) = load::<Channel>(records, key)? else { return Ok(Next::Nothing) };
     let mut has_changed = channel.drop_upto(records, pair, upto)?;
@@ -383,14 +402,14 @@ fn acknowledge(
     if has_changed {
         records.put(key, write(&channel));
     }
-    Ok(channel.next(records.wall(), page))
+    Ok(channel.next(records.wall(), eras, page))
 }
 
 fn close(
     records: &mut Records<'_>,
     key: &[u8],
-    upto: Stamp,
-    at: Stamp,
+    (upto, at): (Stamp, Stamp),
+    eras: Eras,
 ) -> Result<Next, EntityError> {
     match load::<Channel>(records, key)? {
         Some(it)
@@ -400,7 +419,7 @@ fn close(
                 false
             ) =>
         {
-            return Ok(it.next(records.wall(), None));
+            return Ok(it.next(records.wall(), eras, None));
         }
         Some(_) => _ = records.delete(key),
         None => {}

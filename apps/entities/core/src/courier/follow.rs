@@ -10,7 +10,7 @@ use peer_ring_core::key::{Key, Partitions};
 use peer_ring_core::service::{Out, OutOf};
 
 use crate::app::command::{Outcome, Reply};
-use crate::app::outbox::{Chore, Ended, Next};
+use crate::app::outbox::{Chore, Ended, Next, Run};
 use crate::courier::hear::NO_ROOM_PAUSE;
 use crate::courier::tasks::Step;
 use crate::courier::{Asked, Courier, Event, StartedEffect};
@@ -139,6 +139,15 @@ impl Courier {
             Ended::With(next) => next,
             _ => chore.usual_next(stamp).map_or(Next::Nothing, Next::Chore),
         };
+        if let Chore::Read { .. } = chore
+            && let Next::Deliver(Run { eras, .. }) | Next::Chore(Chore::Release { eras, .. }) =
+                &next
+        {
+            let partition = self.peeks.partitions.of(keys::position(key));
+            if self.eras.get(&partition).map_or(0, |it| it.0) != eras.from {
+                self.eras.insert(partition, (eras.from, stamp));
+            }
+        }
         let upto = match (&next, chore) {
             (Next::Chore(Chore::Release { upto, .. } | Chore::Close { upto, .. }), _)
             | (Next::Nothing, Chore::Ack { upto, .. } | Chore::Close { upto, .. }) => *upto,
@@ -180,9 +189,11 @@ impl Courier {
                     () if upto < last || run.has_more || task.heard > last => Some(self.now.tick),
                     () => None,
                 };
-                (Chore::Ack { upto: upto.min(last), at: run.read_at, error }, at)
+                (Chore::Ack { upto: upto.min(last), eras: run.eras, error }, at)
             }
-            (Step::Deliver(..), Reply::Stale { floor }) => (Chore::Read { floor }, None),
+            (Step::Deliver(..), Reply::Stale { floor, era }) => {
+                (Chore::Read { floor, era: Some(era) }, None)
+            }
             (Step::Start(job), Reply::Claimed(letter)) => {
                 let JobName::Effect(id) = job.name else {
                     unreachable!("only effects are claimed")

@@ -9,7 +9,7 @@ use peer_ring_core::id::{AppId, PartitionId};
 use peer_ring_core::peer::Entry;
 use peer_ring_core::service::{Out, OutOf};
 
-use crate::app::outbox::{Chore, Next};
+use crate::app::outbox::{Chore, Eras, Next};
 use crate::app::peek::Peeked;
 use crate::courier::peeks::LEAD;
 use crate::courier::tasks::Step;
@@ -30,7 +30,12 @@ impl Courier {
         let partition = self.peeks.partitions.of(keys::position(&key));
         self.peeks.note_proposed(partition);
         match Stored::of(&key) {
-            Stored::Channel(pair) => self.hear_of_channel(&key, pair, value, partition),
+            Stored::Channel(pair) => {
+                // An announcement may be older than what the courier knows. The first era is older than any.
+                let is_later = |it: &&(u64, Stamp)| it.1 < record.freshness.version.stamp;
+                let era = self.eras.get(&partition).filter(is_later).map_or(0, |it| it.0);
+                self.hear_of_channel(&key, pair, value, (partition, era));
+            }
             Stored::Job(job) => self.hear_of_job(&key, job, partition),
             Stored::Published => {
                 for (topic, json) in read::<Vec<_>>(value).unwrap_or_default() {
@@ -77,7 +82,13 @@ impl Courier {
         }
     }
 
-    fn hear_of_channel(&mut self, key: &Bytes, pair: Pair, value: &[u8], partition: PartitionId) {
+    fn hear_of_channel(
+        &mut self,
+        key: &Bytes,
+        pair: Pair,
+        value: &[u8],
+        (partition, era): (PartitionId, u64),
+    ) {
         if let Some(task) = self.tasks.get(key).filter(|it| it.is_under_way()) {
             // The reply says what follows.
             if let Ok(Channel { last, count: count @ 1.., .. }) = read(value) {
@@ -94,6 +105,12 @@ impl Courier {
             Some((Step::Chore(_, Chore::Ack { .. }), 0)) => {
                 return self.tasks.plan(key, self.now.tick);
             }
+            // The reply was sooner, and may know the receiver's era.
+            Some((Step::Chore(_, Chore::Release { at, .. } | Chore::Close { at, .. }), _))
+                if *at == channel.clock =>
+            {
+                return;
+            }
             Some((Step::Chore(_, Chore::Release { .. } | Chore::Close { .. }), _)) => {}
             Some((Step::Chore(..), 0)) if !is_troubled => {}
             Some(_) => {
@@ -105,7 +122,7 @@ impl Courier {
             }
         }
         self.tasks.get(key).into_iter().for_each(|task| task.count = count);
-        match channel.next(self.now.wall, None) {
+        match channel.next(self.now.wall, Eras { from: era, to: era }, None) {
             Next::Deliver(_) if !is_kept => self.go_on(key, Next::Wait(Duration::ZERO)),
             next => self.go_on(key, next),
         }

@@ -41,6 +41,7 @@ impl World {
             wall: Wall(1_000),
             epoch: Epoch(1),
             ring_epoch: Epoch(1),
+            partitioning: 0,
             partition: (PartitionId(0), Partitions::new(1).unwrap()),
             pending: &[],
             displaced: Displaced::NONE,

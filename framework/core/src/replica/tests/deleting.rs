@@ -261,6 +261,7 @@ fn deleted_twice(world: &World, grant: Grant) -> ([bool; 2], Vec<Version>) {
         wall: world.now.wall,
         epoch: world.since(),
         ring_epoch: world.ring.epoch(),
+        partitioning: 0,
         partition: world.store.place.partition_among(),
         marks: &Watermarks::NONE,
         pending: &[],
