@@ -19,9 +19,10 @@ pub(super) struct RoundTrips {
 }
 
 impl RoundTrips {
-    /// Notes an answer at `now` to a probe `sent_at`. Of those that come within `apart`, as after a pause, only the first counts.
+    /// Notes an answer at `now` to a probe `sent_at`. Of those that were awaited together and come within `apart`, as after a
+    /// pause, only the first counts.
     pub fn sample(&mut self, now: Instant, sent_at: Instant, apart: Duration) {
-        if self.sampled_at.is_some_and(|at| now.since(at) < apart) {
+        if self.sampled_at.is_some_and(|at| sent_at <= at && now.since(at) < apart) {
             return;
         }
         if self.samples.len() == SAMPLES_MAX {
@@ -69,6 +70,11 @@ mod tests {
         assert_eq!(current(&[1, 700, 1_200, 1_700, 2_001]), 200);
         assert_eq!(current(&[1, 700, 1_200, 1_700, 2_001, 2_501]), 1);
         assert_eq!(current(&[1, 590, 1_090, 1_590, 2_001, 2_501]), 90);
+    }
+
+    #[test]
+    fn a_quick_answer_counts_even_just_after_late_ones() {
+        assert_eq!(trip(&[1, 900, 1_900, 1_900, 2_001, 2_501]).current.as_millis(), 1);
     }
 
     #[test]
