@@ -373,7 +373,10 @@ fn a_late_copy_of_a_step_undoes_no_later_one() {
     let mut note = Vec::new();
     RawRecord { key: b"saved", value: b"text", expires: 0 }.pack(&mut note);
     until("the gate is closed", PATIENCE, || step("replace", b"") == 200);
-    assert_eq!([step("clear", b""), step("load", &note)], [200; 2]);
+    assert_eq!(
+        [step("clear", b""), step("load", &note[1..]), step("load", &note)],
+        [200, 400, 200]
+    );
     assert_eq!(["replace", "clear", "open", "replace"].map(|it| step(it, b"")), [200; 4]);
     assert_eq!(desk.ask::<true>(Note::Get("saved".into())), (Some(0), false));
 }

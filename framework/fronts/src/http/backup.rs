@@ -28,7 +28,7 @@ use peer_ring::admin::is_cross_origin;
 use peer_ring::backup::{BackupError, Backups, Contents, Found, RestoreStep, Scope, Snapshot};
 use peer_ring::security::{EVERY_NAMESPACE, Rights};
 use peer_ring_core::app::encode;
-use peer_ring_core::backup::{APP, Lost};
+use peer_ring_core::backup::{APP, Lost, unpack};
 use peer_ring_core::key::Partitions;
 use serde::de::DeserializeOwned;
 
@@ -39,6 +39,7 @@ use crate::options::FrontSettings;
 
 /// How the paths begin. The routes check rights themselves.
 pub(super) const PREFIX: &str = "/v1/backup/";
+const JSON_BYTES_MAX: usize = 2 * 1024 * 1024;
 
 struct Api {
     backups: Backups,
@@ -77,24 +78,26 @@ async fn contents(State(api): State<Arc<Api>>, by: By) -> Result<Json<Contents>,
     ))
 }
 
-async fn refresh(State(api): State<Arc<Api>>, by: By, scope: Bytes) -> Result<Json<()>, HttpError> {
-    Ok(Json(api.backups.refresh(&api.allowed(&by, &scope)?).await?))
+async fn refresh(State(api): State<Arc<Api>>, by: By, body: Body) -> Result<Json<()>, HttpError> {
+    let scope = api.allowed(&by, api.json(body).await?)?;
+    Ok(Json(api.backups.refresh(&scope).await?))
 }
 
 async fn take(
     State(api): State<Arc<Api>>,
     by: By,
-    scope: Bytes,
+    body: Body,
 ) -> Result<Json<Snapshot>, HttpError> {
-    Ok(Json(api.backups.take(&api.allowed(&by, &scope)?).await?))
+    let scope = api.allowed(&by, api.json(body).await?)?;
+    Ok(Json(api.backups.take(&scope).await?))
 }
 
-async fn keep(State(api): State<Arc<Api>>, snapshot: Bytes) -> Result<Json<()>, HttpError> {
-    Ok(Json(api.backups.keep(&json(&snapshot)?).await?))
+async fn keep(State(api): State<Arc<Api>>, body: Body) -> Result<Json<()>, HttpError> {
+    Ok(Json(api.backups.keep(&api.json(body).await?).await?))
 }
 
-async fn end(State(api): State<Arc<Api>>, snapshot: Bytes) -> Result<Json<()>, HttpError> {
-    api.backups.end(&json(&snapshot)?).await;
+async fn end(State(api): State<Arc<Api>>, body: Body) -> Result<Json<()>, HttpError> {
+    api.backups.end(&api.json(body).await?).await;
     Ok(Json(()))
 }
 
@@ -120,13 +123,15 @@ async fn restore(
     let partitions = Partitions::any(partitions).ok_or(HttpError::UNKNOWN_ROUTE)?;
     by.require(Rights::WRITE, api.backups.guard_of(&app))?;
     let (records, _share) = api.body(body).await?;
+    if unpack(&records).is_none() {
+        return Err(bad_body("nothing was done: the body is not whole records".to_owned()));
+    }
     Ok(Json(api.backups.restore((id, &app), (partition, partitions), step, &records).await?))
 }
 
 impl Api {
     /// A snapshot holds writes back, so it is only for a user who may read some of it. Each read is checked again.
-    fn allowed(&self, by: &Requester, scope: &[u8]) -> Result<Scope, HttpError> {
-        let scope: Scope = json(scope)?;
+    fn allowed(&self, by: &Requester, scope: Scope) -> Result<Scope, HttpError> {
         let apps = scope.apps.iter().map(|app| self.backups.guard_of(app));
         let names: Vec<_> = scope.namespaces.iter().map(String::as_str).chain(apps).collect();
         let readable = names.iter().find(|name| by.has(Rights::READ, name));
@@ -144,11 +149,15 @@ impl Api {
             .map_err(|NoRoom| Failure::Overloaded)?;
         Ok((read_body(body, bytes_max, self.body_timeout).await?, share))
     }
+
+    async fn json<T: DeserializeOwned>(&self, body: Body) -> Result<T, HttpError> {
+        let body = read_body(body, JSON_BYTES_MAX, self.body_timeout).await?;
+        serde_json::from_slice(&body).map_err(|why| bad_body(why.to_string()))
+    }
 }
 
-fn json<T: DeserializeOwned>(body: &[u8]) -> Result<T, HttpError> {
-    serde_json::from_slice(body)
-        .map_err(|why| HttpError::new(StatusCode::BAD_REQUEST, "bad_parameter", why.to_string()))
+fn bad_body(why: String) -> HttpError {
+    HttpError::new(StatusCode::BAD_REQUEST, "bad_parameter", why)
 }
 
 impl From<BackupError> for HttpError {

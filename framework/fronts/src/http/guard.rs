@@ -117,8 +117,8 @@ impl Guard {
         self.check_operation(&by.login, &head.headers).map_err(|error| by.refused(error))?;
         self.check_port(&head.headers)?;
         if body.size_hint().lower() > OPERATION_BYTES_MAX as u64 {
-            // No route carries it out, and each has its own error.
-            return Ok(Request::from_parts(head, body));
+            // No route carries it out, and each has its own error. For the real body it would wait without a limit.
+            return Ok(Request::from_parts(head, vec![0; OPERATION_BYTES_MAX + 1].into()));
         }
         let body = read_body(body, OPERATION_BYTES_MAX, self.body_timeout).await?;
         let line = format!("{} {}", route(&by.method, &by.uri), String::from_utf8_lossy(&body));

@@ -48,6 +48,20 @@ fn an_answer_that_was_given_before_the_body_was_read_arrives() {
 }
 
 #[test]
+fn no_route_waits_for_a_body_that_is_declared_too_large() {
+    let world = World::alone();
+    let backups =
+        ["refresh", "snapshots", "snapshots/keep", "snapshots/end", "restores/1/0/1/kv/load"];
+    let paths = backups.iter().map(|it| format!("backup/{it}")).chain(["ring/apply".to_owned()]);
+    for path in paths {
+        let head =
+            format!("POST /v1/{path} HTTP/1.1\r\nhost: x\r\ncontent-length: 9999999999\r\n\r\n");
+        let status = ask_stubbornly(world.http[0], &head, 0).status;
+        assert!(status == 413 || status == 400 && path == "ring/apply", "{path}: {status}");
+    }
+}
+
+#[test]
 fn one_client_too_many_hears_why_whatever_it_has_sent() {
     let limits = Limits { connections_max: 1, ..Limits::default() };
     let world = World::start(1, FrontConfig { limits, ..fronts() });
