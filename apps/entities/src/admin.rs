@@ -139,7 +139,7 @@ async fn ask(handle: &Handle<EntityApp>, command: Command) -> Result<Reply, Http
     handle.ask(command).await?.map_err(|it| error(&it))
 }
 
-/// What the partitions list, and how many have not answered. It is an error if none has.
+/// What the partitions list, and how many have not answered. It is an error if none has, or amid a restore.
 async fn stuck(handle: &Handle<EntityApp>) -> Result<(Vec<Stuck>, usize), HttpError> {
     let replies = handle.ask_each(Command::Stuck { at: 0 }).await;
     let (count, mut all, mut errors) = (replies.len(), Vec::new(), Vec::new());
@@ -147,6 +147,7 @@ async fn stuck(handle: &Handle<EntityApp>) -> Result<(Vec<Stuck>, usize), HttpEr
         match reply.unwrap_or_else(|it| Err(it.without_effect().into())) {
             Ok(Reply::Stuck(more)) => all.extend(more),
             Ok(_) => errors.push(EntityError::from(Failure::BadCommand)),
+            Err(why @ EntityError::Restoring) => return Err(error(&why)),
             Err(why) => errors.push(why),
         }
     }

@@ -130,7 +130,6 @@ pub struct Courier {
     effects_running: usize,
     effects_waiting: VecDeque<Bytes>,
     holds_timers: bool,
-    is_restoring: bool,
     counts: Counts,
 }
 
@@ -162,7 +161,6 @@ impl Courier {
             effects_running: 0,
             effects_waiting: VecDeque::new(),
             holds_timers: false,
-            is_restoring: false,
             counts: Counts::default(),
         }
     }
@@ -179,10 +177,10 @@ impl Courier {
         self.versions.is_pending()
     }
 
-    /// Whether its last look has found a restore.
+    /// Whether its last look at any replica has found a restore.
     #[must_use]
     pub fn is_restoring(&self) -> bool {
-        self.is_restoring
+        self.peeks.is_restoring()
     }
 
     /// What it has done.

@@ -197,6 +197,23 @@ fn a_restore_refuses_calls_and_is_a_metric() {
 }
 
 #[test]
+fn a_restore_that_has_left_one_partition_closed_is_shown_while_the_others_work() {
+    let mut shop = Shop::start();
+    let path = "/v1/backup/restores/7/0/4/entities/replace";
+    until("the gate is closed", PATIENCE, || shop.client.post(path, "").unwrap().status == 200);
+    until("it is a metric", PATIENCE, || shop.metric("restoring") == 1);
+    for shelf in 0..8 {
+        shop.post(&format!("{shelf}/later"), json!({"name": "soon", "in_ms": 1_500, "note": "n"}));
+    }
+    until("a timer has fired", PATIENCE, || {
+        assert_eq!(shop.metric("restoring"), 1);
+        shop.metric("timers_total") > 0
+    });
+    let parked = shop.client.get("/v1/entity-admin/parked").unwrap();
+    assert_eq!(parked.json()["error"]["code"], "restoring");
+}
+
+#[test]
 fn a_reader_only_reads_and_only_an_operator_looks_inside() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("users");

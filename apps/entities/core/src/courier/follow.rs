@@ -35,8 +35,8 @@ impl Courier {
             (Some(Asked::Peek(partition)), reply) => {
                 let found = if let Ok(Reply::Peeked(found)) = &reply { Some(found) } else { None };
                 self.peeks_under_way -= 1;
-                self.is_restoring = matches!(reply, Err(EntityError::Restoring));
-                self.peeks.end(self.now, partition, found);
+                let is_restoring = matches!(reply, Err(EntityError::Restoring));
+                self.peeks.end(self.now, partition, found, is_restoring);
                 found.into_iter().for_each(|found| self.take_peeked(partition, found));
             }
             (Some(Asked::Versions), Ok(Reply::Versions(stored))) => {

@@ -48,6 +48,8 @@ struct Replica {
     after: Option<Bytes>,
     /// What is parked: by the last whole pass, and so far in this one.
     parked: (u32, u32),
+    /// Whether the last look has found a restore.
+    is_restoring: bool,
 }
 
 impl Peeks {
@@ -71,10 +73,20 @@ impl Peeks {
                 up.filter(|it| *it == own || view.health.state(**it) == PeerState::Alive).zip(0..);
             let Some((_, rank)) = up.find(|it| it.0 == own) else { continue };
             let parked = (before.get(&partition).map_or(0, |it| it.parked.0), 0);
+            let is_restoring = before.get(&partition).is_some_and(|it| it.is_restoring);
             let (due_at, wanted_at, pause, after) = (Some(now.tick), None, PAUSE_MIN, None);
             self.replicas.insert(
                 partition,
-                Replica { rank, has_proposed: false, due_at, wanted_at, pause, after, parked },
+                Replica {
+                    rank,
+                    has_proposed: false,
+                    due_at,
+                    wanted_at,
+                    pause,
+                    after,
+                    parked,
+                    is_restoring,
+                },
             );
             self.due.insert((now.tick, partition));
         }
@@ -123,8 +135,15 @@ impl Peeks {
     }
 
     /// Plans the look after this one, which has failed if it has `found` nothing.
-    pub fn end(&mut self, now: Now, partition: PartitionId, found: Option<&Peeked>) {
+    pub fn end(
+        &mut self,
+        now: Now,
+        partition: PartitionId,
+        found: Option<&Peeked>,
+        is_restoring: bool,
+    ) {
         let Some(replica) = self.replicas.get_mut(&partition) else { return };
+        replica.is_restoring = is_restoring;
         let mut pause = LEAD;
         if let Some(Peeked { has_more, next, after, parked, .. }) = found {
             replica.parked.1 += parked;
@@ -148,6 +167,10 @@ impl Peeks {
             replica.due_at = Some(at);
             self.due.insert((at, partition));
         }
+    }
+
+    pub fn is_restoring(&self) -> bool {
+        self.replicas.values().any(|it| it.is_restoring)
     }
 
     /// What is parked in the partitions whose first owner this node is.
