@@ -20,6 +20,8 @@ use peer_ring_sim_core::world::{NodeIndex, World};
 const JOBS: [Stage; 4] = [Stage::Mark, Stage::Close, Stage::Close, Stage::CloseSome];
 /// No courier's command has such a number.
 const FIRST_NUMBER: u64 = 1 << 56;
+/// It begins no job after this. A change of partitions waits for restores, and must come to its end.
+const LAST_JOB_AT: Time = Time(10_000_000_000);
 const HOLD_MS: u32 = 500;
 const TIMEOUT: Duration = Duration::from_secs(1);
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
@@ -99,6 +101,7 @@ impl Operator {
     /// Goes on at a running `node`, unless it has another. With a `pause` between them, it begins new jobs.
     pub fn work(&mut self, world: &mut World, node: NodeIndex, pause: Option<Duration>) {
         let (now, own) = (world.now().at, (node, world.starts(node)));
+        let pause = pause.filter(|_| now < LAST_JOB_AT);
         let ring = world.view(node).and_then(|it| it.ring.clone());
         let Some(ring) = ring.filter(|_| world.is_named(node)) else { return };
         if self.node.is_none_or(|(it, start)| !world.is_up(it) || world.starts(it) != start) {
