@@ -153,6 +153,7 @@ struct Notes<const IS_PLACED: bool>;
 enum Note {
     Put(String),
     Get(String),
+    Era(String),
 }
 
 impl<const IS_PLACED: bool> App for Notes<IS_PLACED> {
@@ -163,7 +164,7 @@ impl<const IS_PLACED: bool> App for Notes<IS_PLACED> {
     /// The note's expiry time, and whether the app is being restored.
     type Reply = (Option<u64>, bool);
 
-    fn key((Note::Put(name) | Note::Get(name)): &Note) -> Key {
+    fn key((Note::Put(name) | Note::Get(name) | Note::Era(name)): &Note) -> Key {
         Key::from(name)
     }
 
@@ -171,7 +172,7 @@ impl<const IS_PLACED: bool> App for Notes<IS_PLACED> {
         match note {
             _ if IS_PLACED => Plan::change(3),
             Note::Put(_) => Plan::write(3, 2),
-            Note::Get(_) => Plan::read(3, 2),
+            Note::Get(_) | Note::Era(_) => Plan::read(3, 2),
         }
     }
 
@@ -185,6 +186,7 @@ impl<const IS_PLACED: bool> App for Notes<IS_PLACED> {
                 let record = records.record(name).filter(|it| it.value.is_some());
                 (record.map(|it| it.freshness.expires), records.is_restoring())
             }
+            Note::Era(_) => (Some(records.era()), false),
         }
     }
 }
@@ -361,11 +363,24 @@ fn an_interrupted_restore_shows_to_its_app_and_is_run_again_without_a_flag() {
 }
 
 #[test]
+fn only_an_app_that_has_asked_for_eras_is_told_one() {
+    let desk = Desk::start(1);
+    assert_eq!(desk.ask::<true>(Note::Era("any".into())), (Some(0), false));
+    let scraps = desk.server.handle::<Notes<false>>();
+    assert!(desk.runtime.block_on(scraps.ask(Note::Era("any".into()))).is_err());
+}
+
+#[test]
 fn a_late_copy_of_a_step_undoes_no_later_one() {
+    repeat_steps::<true>();
+    repeat_steps::<false>();
+}
+
+fn repeat_steps<const IS_PLACED: bool>() {
     let desk = Desk::start(1);
     let step = |step: &str, body: &[u8]| {
         let (path, body) = (
-            format!("/v1/backup/restores/7/0/1/notes/{step}"),
+            format!("/v1/backup/restores/7/0/1/{}/{step}", Notes::<IS_PLACED>::NAME),
             body.iter().map(|it| char::from(*it)),
         );
         Client::new(desk.http).post(&path, &String::from_iter(body)).unwrap().status
@@ -378,7 +393,7 @@ fn a_late_copy_of_a_step_undoes_no_later_one() {
         [200, 400, 200]
     );
     assert_eq!(["replace", "clear", "open", "replace"].map(|it| step(it, b"")), [200; 4]);
-    assert_eq!(desk.ask::<true>(Note::Get("saved".into())), (Some(0), false));
+    assert_eq!(desk.ask::<IS_PLACED>(Note::Get("saved".into())), (Some(0), false));
 }
 
 /// An app with plain writes, which a deaf node acknowledges and does not store, as if they had not reached it.

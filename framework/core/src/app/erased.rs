@@ -261,6 +261,7 @@ impl<A: App> ErasedApp for A {
     }
 
     fn execute(&mut self, records: &mut Records<'_>, command: &[u8]) -> Result<Bytes, Undecodable> {
+        records.effects.lacks_eras = !A::HAS_ERAS;
         if let Some(reply) = self.handle_encoded(records, command) {
             return Ok(reply);
         }

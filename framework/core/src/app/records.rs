@@ -84,6 +84,8 @@ pub struct Effects {
     pub(crate) is_change: bool,
     /// Whether the command must wait until the merged partition has collected as much.
     pub(crate) is_early: bool,
+    /// Whether the command's app has not asked for [eras](Records::era).
+    pub(crate) lacks_eras: bool,
     /// Whether the command runs as a hint, on a node without the partition's records.
     pub(crate) is_hint: bool,
     /// See [`Records::use_reserve`].
@@ -411,11 +413,15 @@ impl Records<'_> {
     }
 
     /// A number that each restore of this app and each change of partitions replaces with a new one. It is zero before the
-    /// first, and needs [`App::HAS_ERAS`](crate::app::App::HAS_ERAS).
+    /// first.
     ///
     /// What a service has read after some partition had begun this era still holds. What it has read before may not. All
     /// partitions are in the same era, except after a restore that has given up, or a majority's loss.
+    ///
+    /// # Panics
+    /// Without [`App::HAS_ERAS`](crate::app::App::HAS_ERAS), since a restore would go unnoticed. That fails the command.
     pub fn era(&mut self) -> u64 {
+        assert!(!self.effects.lacks_eras, "`Records::era` needs `App::HAS_ERAS`");
         let key = era_key(self.app, *self.positions().start());
         self.select_table_key(&key);
         let stored = self.selected().map(|held| {

@@ -1,6 +1,7 @@
 //! A proposer's steps of a [restore](crate::backup): the gate, and the records that are deleted and loaded behind it.
 
 use std::ops::{Bound, ControlFlow};
+use std::time::Duration;
 
 use bytes::Bytes;
 
@@ -14,6 +15,9 @@ use crate::refusal::Refusal;
 use crate::replica::page::Page;
 use crate::replica::{NotDone, ReplicaStore, Room};
 use crate::table::page_size::{PAGE_BYTES_MAX, PAGE_RECORDS_MAX};
+
+/// How long an ended restore is remembered against late copies of its steps, if its app has no eras.
+const LATE_MAX: Duration = Duration::from_secs(60);
 
 impl ReplicaStore {
     /// Whether the gate of any app is closed.
@@ -72,9 +76,7 @@ impl ReplicaStore {
             Step::Open => {
                 let mut records = self.writer(now, APP, version);
                 records.delete(gate_key);
-                if has_eras {
-                    records.put(era_key, own_era);
-                }
+                records.put_until(era_key, own_era, (!has_eras).then(|| now.wall.after(LATE_MAX)));
             }
             Step::Clear(from) => {
                 let (mut keys, mut bytes, mut next) = (Vec::new(), 0, None);
