@@ -131,8 +131,10 @@ impl Cluster {
         sum
     }
 
+    /// With the tombstones, since collecting them takes time too.
     async fn records(&self) -> u64 {
-        self.plain[0].stats().await.shards.table.records
+        let table = self.plain[0].stats().await.shards.table;
+        table.records + table.tombstones
     }
 
     /// The CPU time of an idle minute, and whether a log was written in it.

@@ -25,6 +25,10 @@ use crate::metrics::{CourierMetrics, Delays};
 
 /// An effect's lease is so much longer than its timeout, for the change that ends it.
 const LEASE_MARGIN: Duration = Duration::from_secs(5);
+/// See [`CourierSettings::busy_from`].
+const BUSY_FROM: usize = 16;
+/// A channel stays for two seconds, so this takes a thousand new ones a second.
+const BUSY_CHANNELS_MIN: usize = 2_048;
 const WARN_EVERY: Duration = Duration::from_secs(1);
 /// The most published messages that wait for pub/sub.
 const UNPUBLISHED_MAX: usize = 16_384;
@@ -93,8 +97,12 @@ impl RunningCourier {
             unsaid: 0,
         };
         let limit = Duration::from_millis(settings.effect_timeout_ms);
-        let settings =
-            CourierSettings { effects_max: settings.effects_max, lease: limit + LEASE_MARGIN };
+        let settings = CourierSettings {
+            effects_max: settings.effects_max,
+            lease: limit + LEASE_MARGIN,
+            busy_from: BUSY_FROM,
+            busy_channels_min: BUSY_CHANNELS_MIN,
+        };
         let courier =
             handle.start_service(|start| Courier::new(handle.app(), start, settings), events);
         let courier =

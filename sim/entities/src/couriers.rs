@@ -17,7 +17,12 @@ use peer_ring_sim_core::world::time::Time;
 use peer_ring_sim_core::world::{NodeIndex, ServiceEvent, World};
 
 /// Few places, so that effects wait for them.
-const SETTINGS: CourierSettings = CourierSettings { effects_max: 3, lease: Duration::from_secs(2) };
+const SETTINGS: CourierSettings = CourierSettings {
+    effects_max: 3,
+    lease: Duration::from_secs(2),
+    busy_from: 3,
+    busy_channels_min: 0,
+};
 
 /// An effect's mock, by the effect's name.
 pub(crate) type Mocks = BTreeMap<&'static str, Box<Mock>>;

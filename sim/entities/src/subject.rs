@@ -25,8 +25,8 @@ use crate::couriers::{Couriers, Mocks, Release};
 use crate::operator::Operator;
 use crate::settle::{self, Settling, Step};
 
-/// So short that released marks expire amid the faults.
-const MARKS_FOR: Duration = Duration::from_millis(300);
+/// So short that runs are outdated amid the faults.
+const RUNS_FOR: Duration = Duration::from_millis(300);
 
 /// A minute.
 const OPERATOR_STEPS_MAX: u32 = 240;
@@ -88,7 +88,7 @@ impl EntitySubject {
         let coverage: Arc<Coverage> =
             Arc::new(entities.all_methods().map(|it| (it, false.into())).collect());
         Self {
-            app: EntityApp::new(entities).simulated(MARKS_FOR, Some(Arc::clone(&coverage))),
+            app: EntityApp::new(entities).simulated(RUNS_FOR, Some(Arc::clone(&coverage))),
             former: None,
             sizes,
             workload: None,
@@ -101,7 +101,7 @@ impl EntitySubject {
     }
 
     pub(crate) fn set_former(&mut self, entities: Entities) {
-        self.former = Some(EntityApp::new(entities).simulated(MARKS_FOR, None));
+        self.former = Some(EntityApp::new(entities).simulated(RUNS_FOR, None));
     }
 
     /// The runs so far whose final state was not checked, because a majority had lost what it had acknowledged.

@@ -25,8 +25,8 @@ use command::{Command, Reply};
 #[derive(Clone)]
 pub struct EntityApp {
     entities: Arc<Entities>,
-    /// How long a released mark is kept; see `outbox.rs`. It must never grow.
-    marks_for: Duration,
+    /// How long after its reading a run may begin a channel; see `outbox.rs`.
+    runs_for: Duration,
     /// The methods that have run, if a simulation asks.
     coverage: Option<Arc<Coverage>>,
 }
@@ -38,7 +38,7 @@ impl EntityApp {
     /// The app of these types.
     #[must_use]
     pub fn new(entities: Entities) -> Self {
-        Self { entities: Arc::new(entities), marks_for: Duration::from_secs(10), coverage: None }
+        Self { entities: Arc::new(entities), runs_for: Duration::from_secs(10), coverage: None }
     }
 
     /// Its types.
@@ -46,11 +46,11 @@ impl EntityApp {
         &self.entities
     }
 
-    /// The same for a simulation, whose marks must expire amid its faults.
+    /// The same for a simulation, whose runs must be outdated amid its faults.
     #[doc(hidden)]
     #[must_use]
-    pub fn simulated(&self, marks_for: Duration, coverage: Option<Arc<Coverage>>) -> Self {
-        Self { entities: Arc::clone(&self.entities), marks_for, coverage }
+    pub fn simulated(&self, runs_for: Duration, coverage: Option<Arc<Coverage>>) -> Self {
+        Self { entities: Arc::clone(&self.entities), runs_for, coverage }
     }
 
     fn note_run(&self, kind: &str, method: &str) {

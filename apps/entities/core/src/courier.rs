@@ -1,9 +1,10 @@
 //! The courier: delivers messages, fires timers, and has effects run. Each node has one.
 //!
 //! It learns of work in two ways (`hear.rs`). Its node announces the records that it has decided as a proposer, which is
-//! quick. And it looks at its node's replicas (`peeks.rs`), which misses nothing. The work waits in `tasks.rs`. This file
-//! sends the commands, and `follow.rs` acts on their replies.
+//! quick. And it looks at its node's replicas (`peeks.rs`), which misses nothing. The work waits in `tasks.rs`, and under
+//! load in `convoys.rs`. This file sends the commands, and `follow.rs` acts on their replies.
 
+mod convoys;
 mod follow;
 mod hear;
 mod peeks;
@@ -25,8 +26,9 @@ use crate::app::EntityApp;
 use crate::app::command::{Command, Outcome};
 use crate::app::outbox::Chore;
 use crate::cx::EffectId;
-use crate::keys::{Address, JobName};
+use crate::keys::{Address, ChannelKey, JobName};
 use crate::records::Letter;
+use convoys::Convoys;
 use peeks::Peeks;
 use tasks::{Step, Tasks};
 use versions::Versions;
@@ -48,6 +50,10 @@ pub struct CourierSettings {
     pub effects_max: usize,
     /// How long no other node runs an effect that this one has claimed.
     pub lease: Duration,
+    /// With so many commands in flight, single messages wait for others to their partition.
+    pub busy_from: usize,
+    /// Unless it has fewer channels than this. Then its commands are only slow, and few others would come.
+    pub busy_channels_min: usize,
 }
 
 /// What a courier's host tells it.
@@ -117,6 +123,7 @@ pub struct Courier {
     /// The time of its last input, since announcements have none.
     now: Now,
     tasks: Tasks,
+    convoys: Convoys,
     peeks: Peeks,
     versions: Versions,
     asked: BTreeMap<u64, Asked>,
@@ -151,6 +158,7 @@ impl Courier {
             cluster: None,
             now: Now::default(),
             tasks: Tasks::new(start.seed),
+            convoys: Convoys::default(),
             peeks: Peeks::default(),
             versions: Versions::new(app.entities()),
             asked: BTreeMap::new(),
@@ -234,10 +242,16 @@ impl Courier {
             // Before the effects that have come since.
             self.tasks.plan(&key, Instant(0));
         }
-        while self.asked.len() + chores.len() < ASKS_MAX
+        while self.asked.len() < ASKS_MAX
+            && let Some((partition, key)) = self.convoys.next(now.tick, self.is_busy())
+        {
+            self.deliver(partition, key, out);
+        }
+        // Chores that are being gathered do not count. Otherwise a courier at its limit would send each by itself, and stay there.
+        while self.asked.len() < ASKS_MAX
             && let Some((key, task)) = self.tasks.next(now.tick)
         {
-            let partition = self.peeks.partitions.of(task.step.position());
+            let partition = self.peeks.partitions.of(task.step.position(&key));
             if let Some(probe_at) = self.failing.get_mut(&partition) {
                 if now.tick < *probe_at {
                     self.try_again(&key);
@@ -246,17 +260,20 @@ impl Courier {
                 *probe_at = now.tick + PROBE_EVERY;
             }
             let command = match &task.step {
-                Step::Deliver(pair, run) => Command::Deliver {
-                    agreed: self.versions.agreed(&pair.to.kind),
-                    pair: pair.clone(),
-                    run: run.clone(),
-                },
-                Step::Chore(pair, chore) => {
+                Step::Deliver(run) => {
+                    let may_wait = run.messages.len() == 1 && !run.has_more;
+                    match may_wait && self.is_busy() && self.convoys.has_room() {
+                        true => self.convoys.add(now.tick, partition, key),
+                        false => self.deliver(partition, key, out),
+                    }
+                    continue;
+                }
+                Step::Chore(chore) => {
                     if let Chore::Read { .. } | Chore::Ack { .. } = chore {
                         task.heard = Stamp::ZERO;
                     }
                     let (keys, list) = chores.entry(partition).or_default();
-                    list.push((pair.clone(), chore.clone()));
+                    list.push((key.clone(), chore.clone()));
                     keys.push(key);
                     if keys.len() == CHORES_MAX {
                         let (keys, list) = chores.remove(&partition).unwrap_or_default();
@@ -300,6 +317,20 @@ impl Courier {
         }
     }
 
+    fn deliver(&mut self, partition: PartitionId, key: Bytes, out: &mut Outbox<OutOf<Self>>) {
+        let Some(Step::Deliver(run)) = self.tasks.get(&key).map(|it| &it.step) else {
+            unreachable!("only its reply changes a task that is under way")
+        };
+        let pair = ChannelKey(&key).pair();
+        let (agreed, run) = (self.versions.agreed(&pair.to.kind), run.clone());
+        self.ask(Asked::Tasks(partition, vec![key]), Command::Deliver { pair, run, agreed }, out);
+    }
+
+    fn is_busy(&self) -> bool {
+        self.asked.len() - self.peeks_under_way >= self.settings.busy_from
+            && self.tasks.counts()[0] >= self.settings.busy_channels_min
+    }
+
     fn may_peek(&self) -> bool {
         planted!("entity-courier-never-peeks", self.peeks_under_way < PEEKS_MAX, false)
     }
@@ -333,7 +364,8 @@ impl Actor for Courier {
     }
 
     fn deadline(&self) -> Option<Instant> {
-        let tasks = self.tasks.deadline().filter(|_| self.asked.len() < ASKS_MAX);
+        let tasks = [self.tasks.deadline(), self.convoys.deadline(self.is_busy())];
+        let tasks = tasks.into_iter().flatten().min().filter(|_| self.asked.len() < ASKS_MAX);
         let peeks = self.peeks.deadline().filter(|_| self.may_peek());
         [tasks, peeks, self.versions.deadline()].into_iter().flatten().min()
     }
@@ -368,3 +400,6 @@ impl Service for Courier {
         self.deadline() != before
     }
 }
+
+#[cfg(test)]
+mod tests;

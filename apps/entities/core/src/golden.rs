@@ -6,7 +6,7 @@ use peer_ring_core::hlc::Stamp;
 use peer_ring_testkit::golden::{check, check_offered, hex};
 
 use crate::app::command::{Command, Reply};
-use crate::keys::{Address, JobKey, JobName, Pair, VERSIONS};
+use crate::keys::{Address, ChannelKey, JobKey, JobName, Pair, VERSIONS};
 use crate::records::{Agenda, Channel, Job, Letter, Mark, Receipt, StateRecord, Trouble, write};
 use crate::{EffectId, EntityError, Wall, codec};
 
@@ -43,13 +43,18 @@ fn records_of_format_1_keep_their_keys_and_values() {
         names.clone().map(|name| JobKey { when: Wall(2_000), of: from.clone(), name }.key());
     let job = write(&Job { letter, due, trouble });
     let state = StateRecord { version: 2, time: due, state: &codec::encode(&fields).unwrap() };
+    let head = pair.channel_key();
+    assert_eq!(
+        (ChannelKey(&head).pair(), ChannelKey(&head).mark_key()),
+        (pair.clone(), pair.mark_key())
+    );
     let all = [
         ("state", from.state_key(), state.write().into()),
         ("agenda", from.agenda_key(), write(&Agenda::from(names.map(|it| (it, Wall(2_000)))))),
         ("timer", timer, job.clone()),
         ("effect", effect, job),
-        ("channel", pair.channel_key(), write(&channel)),
-        ("page", pair.page_key(3), write(&page)),
+        ("channel", head.clone(), write(&channel)),
+        ("page", ChannelKey(&head).page_key(3), write(&page)),
         ("mark", pair.mark_key(), write(&Mark { last, floor: Stamp(6) })),
         ("receipt", from.receipt_key("order-17"), write(&Receipt { digest: 1, reply: "r".into() })),
         ("versions", VERSIONS.to_vec(), write(&BTreeMap::from([("wallet", 2_u16)]))),

@@ -51,6 +51,10 @@ pub struct Pair {
     pub to: Address,
 }
 
+/// The key of a channel's head. The channel's other keys and positions follow from it, with no name copied.
+#[derive(Clone, Copy)]
+pub(crate) struct ChannelKey<'a>(pub &'a [u8]);
+
 /// The name of a **job**: a timer or an effect.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum JobName {
@@ -103,7 +107,7 @@ impl Address {
     /// Its position. Braces in an id are no hash tag.
     #[must_use]
     pub fn position(&self) -> Key {
-        Key::at(xxh3_64_with_seed(self.id.as_bytes(), xxh3_64(self.kind.as_bytes())))
+        position_of(self.kind.as_bytes(), self.id.as_bytes())
     }
 
     pub(crate) fn state_key(&self) -> Vec<u8> {
@@ -138,12 +142,36 @@ impl Pair {
         self.from.key(CHANNELS, self)
     }
 
-    pub(crate) fn page_key(&self, number: u64) -> Vec<u8> {
-        self.from.key(b"p", &(self, number))
-    }
-
     pub(crate) fn mark_key(&self) -> Vec<u8> {
         self.to.key(b"m", self)
+    }
+}
+
+impl<'a> ChannelKey<'a> {
+    pub fn pair(self) -> Pair {
+        decode(self.names()).unwrap_or_default()
+    }
+
+    pub fn sender(self) -> Key {
+        position(self.0)
+    }
+
+    pub fn receiver(self) -> Key {
+        let [_, _, kind, id]: [&[u8]; 4] = postcard::from_bytes(self.names()).unwrap_or_default();
+        position_of(kind, id)
+    }
+
+    pub fn page_key(self, number: u64) -> Vec<u8> {
+        [b"p", self.names(), &encode(&number), &self.sender().position().to_be_bytes()].concat()
+    }
+
+    pub fn mark_key(self) -> Vec<u8> {
+        [b"m", self.names(), &self.receiver().position().to_be_bytes()].concat()
+    }
+
+    /// The encoded [`Pair`].
+    fn names(self) -> &'a [u8] {
+        self.0.get(CHANNELS.len()..self.0.len().saturating_sub(8)).unwrap_or_default()
     }
 }
 
@@ -173,6 +201,10 @@ pub(crate) fn time_of(key: &[u8]) -> Option<Wall> {
 /// The position of the record under `key`.
 pub(crate) fn position(key: &[u8]) -> Key {
     Key::at(key.last_chunk().map_or(0, |last| u64::from_be_bytes(*last)))
+}
+
+fn position_of(kind: &[u8], id: &[u8]) -> Key {
+    Key::at(xxh3_64_with_seed(id, xxh3_64(kind)))
 }
 
 impl Stored {

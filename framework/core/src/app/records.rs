@@ -288,6 +288,14 @@ impl Records<'_> {
         was_live
     }
 
+    /// Writes an empty value that expires `at`, or its tombstone at once if this command's stamp is later. That saves the
+    /// sweep. [`Records::freshness`] has the expiry until [`Records::collected_to`] is past it.
+    pub fn expire(&mut self, key: impl AsRef<[u8]>, at: Wall) {
+        // A tombstone takes the fence along, and with it the stamps of later writes.
+        let is_ahead = self.version().is_none_or(|own| own.stamp < Stamp::at(at));
+        self.write(key.as_ref(), is_ahead.then(Bytes::new), Some(at));
+    }
+
     /// The selected record before this plain delete, without its value, if a repair has brought the tombstone first.
     fn before_this_write(&self) -> Option<HeldRecord<'_>> {
         let Grant::Write(by) = self.grant else { return None };

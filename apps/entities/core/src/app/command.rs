@@ -17,7 +17,7 @@ use crate::app::peek::{Peek, Peeked};
 use crate::cx::EffectId;
 use crate::entity::AnyCall;
 use crate::error::EntityError;
-use crate::keys::{self, Address, JobKey, Pair};
+use crate::keys::{self, Address, ChannelKey, JobKey, Pair};
 use crate::records::Letter;
 
 /// A command. `agreed` is the version of the entity's type that all members are known to have.
@@ -27,8 +27,8 @@ pub enum Command {
     Call { to: Address, letter: Letter, is_read: bool, request_id: Option<String>, agreed: u16 },
     /// A courier brings messages.
     Deliver { pair: Pair, run: Run, agreed: u16 },
-    /// A courier tidies up channels of one partition. There is at least one.
-    Chores(Vec<(Pair, Chore)>),
+    /// A courier tidies up channels of one partition, by the keys of their heads. There is at least one.
+    Chores(Vec<(Bytes, Chore)>),
     /// A timer is due.
     Fire { job: JobKey, agreed: u16 },
     /// A node is about to run an effect. No other does for the time of the lease.
@@ -121,7 +121,7 @@ impl Command {
             | Self::Finish { of: entity, .. }
             | Self::Show(entity) => entity.position(),
             Self::Chores(all) => {
-                all.first().map_or(Key::at(0), |(pair, it)| it.place(pair).position())
+                all.first().map_or(Key::at(0), |(key, it)| it.place(ChannelKey(key)))
             }
             Self::Peek(Peek { at, .. }) | Self::Stuck { at } => Key::at(*at),
             Self::Versions(_) => keys::position(keys::VERSIONS),

@@ -13,7 +13,7 @@ use crate::app::jobs::{Jobs, reschedule};
 use crate::app::peek::keys;
 use crate::codec;
 use crate::error::EntityError;
-use crate::keys::{Address, CHANNELS, EFFECTS, JobName, Stored, TIMERS, jobs_from};
+use crate::keys::{Address, CHANNELS, ChannelKey, EFFECTS, JobName, Stored, TIMERS, jobs_from};
 use crate::records::{Channel, Job, Letter, PARKED, Retries, StateRecord, Trouble, load, write};
 
 /// The most items of each kind in one reply.
@@ -107,10 +107,10 @@ pub(super) fn mend(
     }
     let now = records.wall();
     match Stored::of(key) {
-        Stored::Channel(pair) => {
+        Stored::Channel(_) => {
             let mut channel: Channel = load(records, key)?.unwrap_or_default();
             if how == Mend::Discard {
-                channel.drop_upto(records, &pair, stamp)?;
+                channel.drop_upto(records, ChannelKey(key), stamp)?;
             }
             records.put(key, write(&Channel { trouble: None, due: now, ..channel }));
         }
@@ -143,7 +143,7 @@ fn describe(records: &mut Records<'_>, key: &Bytes) -> Result<Option<Stuck>, Ent
     let (stamp, pending) = match Stored::of(key) {
         Stored::Channel(pair) => {
             let Some(channel) = load::<Channel>(records, key)? else { return Ok(None) };
-            let page = channel.first_page(records, &pair)?;
+            let page = channel.first_page(records, ChannelKey(key))?;
             let Some((stamp, first)) = page.unwrap_or(channel.tail).into_iter().next() else {
                 return Ok(None);
             };

@@ -4,7 +4,7 @@
 //!   sender                       courier                      receiver
 //!   turn: append  -- announced -->  Deliver(run) ----------->  skip up to the mark, take turns, raise the mark
 //!   drop messages <---------------  Ack(upto)
-//!                                   Release(upto, at) ------>  the mark becomes a floor, which expires
+//!                                   Release(upto, at) ------>  the mark becomes a floor, in a tombstone
 //!   drop the head <---------------  Close(at)
 //! ```
 //!
@@ -18,8 +18,8 @@
 //!    raised the channel's clock. The release makes that reading the receiver's **floor**, and a run that was read at the floor
 //!    or before is refused. A later run has none of those messages.
 //! 4. The head stays until the release is done. So a new channel of the pair, whatever its clock, finds that floor.
-//! 5. A floor expires `marks_for` after its own time. Where there is none, the receiver assumes the highest that could have
-//!    expired, by its clock or by what its table has collected.
+//! 5. A floor is the expiry in the mark's tombstone. Where there is none, the receiver assumes the highest that its table
+//!    could have collected, and at least the time `runs_for` ago.
 //!
 //! A run that is refused is read again, with the clock raised above the floor and the receiver's time. So wrong clocks cost a
 //! round, and never a repeat.
@@ -31,9 +31,11 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use peer_ring_core::actor::Wall;
 use peer_ring_core::app::Records;
 use peer_ring_core::hlc::Stamp;
+use peer_ring_core::key::Key;
 use peer_ring_core::planted;
 use serde::{Deserialize, Serialize};
 
@@ -41,7 +43,7 @@ use crate::app::EntityApp;
 use crate::app::command::Reply;
 use crate::app::turn::Cause;
 use crate::error::EntityError;
-use crate::keys::{Address, Pair};
+use crate::keys::{ChannelKey, Pair};
 use crate::records::{Channel, Letter, Mark, PARKED, Retries, Sent, Writes, load, prefetch, write};
 
 /// A tail with more than this becomes a page. So an append writes little, however long the channel is.
@@ -114,9 +116,9 @@ impl Chore {
     /// Only reads the next run.
     pub const READ: Self = Self::Read { floor: Stamp::ZERO, era: None };
 
-    /// The entity in whose partition it runs.
-    pub fn place<'a>(&self, pair: &'a Pair) -> &'a Address {
-        if let Self::Release { .. } = self { &pair.to } else { &pair.from }
+    /// The position of the entity in whose partition it runs.
+    pub(crate) fn place(&self, channel: ChannelKey<'_>) -> Key {
+        if let Self::Release { .. } = self { channel.receiver() } else { channel.sender() }
     }
 
     /// What follows if it has run in the change with this stamp, and the channel has no further message.
@@ -150,10 +152,10 @@ impl Channel {
     pub(super) fn first_page(
         &self,
         records: &mut Records<'_>,
-        pair: &Pair,
+        key: ChannelKey<'_>,
     ) -> Result<Option<Vec<Sent>>, EntityError> {
         let missing = || EntityError::Unreadable("a page of this outbox is missing".to_owned());
-        let page = |number| load(records, &pair.page_key(number))?.ok_or_else(missing);
+        let page = |number| load(records, &key.page_key(number))?.ok_or_else(missing);
         self.pages.clone().next().map(page).transpose()
     }
 
@@ -166,11 +168,11 @@ impl Channel {
     pub(super) fn drop_upto(
         &mut self,
         records: &mut Records<'_>,
-        pair: &Pair,
+        key: ChannelKey<'_>,
         upto: Stamp,
     ) -> Result<bool, EntityError> {
         let before = self.count;
-        let mut page = self.first_page(records, pair)?;
+        let mut page = self.first_page(records, key)?;
         let messages = page.as_mut().unwrap_or(&mut self.tail);
         for (_, letter) in messages.drain(..messages.partition_point(|it| it.0 <= upto)) {
             self.count -= 1;
@@ -181,10 +183,10 @@ impl Channel {
         }
         match page {
             Some(rest) if rest.is_empty() => {
-                records.delete(pair.page_key(self.pages.start));
+                records.delete(key.page_key(self.pages.start));
                 self.pages.start += 1;
             }
-            Some(rest) => records.put(pair.page_key(self.pages.start), write(&rest)),
+            Some(rest) => records.put(key.page_key(self.pages.start), write(&rest)),
             None => {}
         }
         (self.trouble, self.due) = (None, records.wall());
@@ -211,7 +213,7 @@ pub(super) fn append(
             let bytes: usize = channel.tail.iter().map(|it| it.1.arguments.len()).sum();
             if channel.tail.len() >= TAIL_MESSAGES_MAX || bytes >= TAIL_BYTES_MAX {
                 writes.put(
-                    pair.page_key(channel.pages.end),
+                    ChannelKey(&key).page_key(channel.pages.end),
                     write(&std::mem::take(&mut channel.tail)),
                 );
                 channel.pages.end += 1;
@@ -273,7 +275,7 @@ impl EntityApp {
         }
         if ran > 0 {
             let expires =
-                planted!("entity-mark-expires", None, Some(records.wall().after(self.marks_for)));
+                planted!("entity-mark-expires", None, Some(records.wall().after(self.runs_for)));
             records.put_until(key, write(&mark), expires);
         }
         Ok(Reply::Delivered { upto: mark.last, ran, refused, error })
@@ -287,30 +289,30 @@ impl EntityApp {
         {
             return Ok(mark);
         }
-        // A floor is stored as its expiry. That may be behind this clock, or ahead of it.
-        let expired = planted!(
-            "entity-floor-is-forgotten",
-            records.wall().max(records.collected_to().wall()),
-            Wall(0)
-        );
-        Ok(Mark { last: Stamp::ZERO, floor: self.floor_until(expires.unwrap_or(expired)) })
+        let assumed = records.collected_to().max(self.oldest_reading(records));
+        let assumed = planted!("entity-floor-is-forgotten", assumed, Stamp::ZERO);
+        Ok(Mark { last: Stamp::ZERO, floor: expires.map_or(assumed, Stamp::at) })
     }
 
-    /// The floor that expires at this time.
-    fn floor_until(&self, expires: Wall) -> Stamp {
-        let kept_ms = u64::try_from(self.marks_for.as_millis()).unwrap_or(u64::MAX);
-        Stamp::at(Wall(expires.0.saturating_sub(kept_ms)))
+    fn oldest_reading(&self, records: &Records<'_>) -> Stamp {
+        let runs_for_ms = u64::try_from(self.runs_for.as_millis()).unwrap_or(u64::MAX);
+        Stamp::at(Wall(records.wall().0.saturating_sub(runs_for_ms)))
     }
 
-    pub(super) fn do_chores(&self, records: &mut Records<'_>, chores: Vec<(Pair, Chore)>) -> Reply {
-        let key = |(pair, chore): &(Pair, Chore)| match chore {
-            Chore::Release { .. } => pair.mark_key(),
-            Chore::Read { .. } | Chore::Ack { .. } | Chore::Close { .. } => pair.channel_key(),
-        };
-        let (keys, mut bytes) = (Vec::from_iter(chores.iter().map(key)), 0);
-        prefetch(records, || keys.iter().collect());
+    pub(super) fn do_chores(
+        &self,
+        records: &mut Records<'_>,
+        mut chores: Vec<(Bytes, Chore)>,
+    ) -> Reply {
+        for (key, chore) in &mut chores {
+            if let Chore::Release { .. } = chore {
+                *key = ChannelKey(key).mark_key().into();
+            }
+        }
+        prefetch(records, || chores.iter().map(|it| &it.0).collect());
+        let mut bytes = 0;
         let (here, stamp) = (records.era(), records.version().unwrap_or_default().stamp);
-        let each = |((pair, chore), key): ((Pair, Chore), Vec<u8>)| {
+        let each = |(key, chore): (Bytes, Chore)| {
             let is_here = records.positions().contains(&crate::keys::position(&key).position());
             if !is_here || bytes >= COMMAND_BYTES_MAX {
                 return Ended::Skipped;
@@ -333,11 +335,11 @@ impl EntityApp {
                         to: planted!("entity-eras-must-be-equal", era, None).unwrap_or(here),
                     };
                     // The receiver would refuse an older reading.
-                    let floor = floor.max(self.floor_until(records.wall()));
-                    acknowledge(records, (&pair, &key), (Stamp::ZERO, None), (floor, eras))
+                    let floor = floor.max(self.oldest_reading(records));
+                    acknowledge(records, &key, (Stamp::ZERO, None), (floor, eras))
                 }
                 Chore::Ack { upto, eras, error } => {
-                    acknowledge(records, (&pair, &key), (upto, error), (Stamp::ZERO, eras))
+                    acknowledge(records, &key, (upto, error), (Stamp::ZERO, eras))
                 }
                 Chore::Release { upto, at, eras } => self
                     .release(records, &key, upto, at)
@@ -357,7 +359,7 @@ impl EntityApp {
                 Err(_) => Ended::With(Next::Wait(WAIT_MAX)),
             }
         };
-        Reply::Chores(stamp, chores.into_iter().zip(keys).map(each).collect())
+        Reply::Chores(stamp, chores.into_iter().map(each).collect())
     }
 
     fn release(
@@ -370,7 +372,7 @@ impl EntityApp {
         let mark = self.mark(records, key)?;
         if at > mark.floor && planted!("entity-release-drops-a-later-mark", mark.last <= upto, true)
         {
-            records.put_until(key, Vec::new(), Some(Wall(at.wall().0 + 1).after(self.marks_for)));
+            records.expire(key, Wall(at.wall().0 + 1));
         }
         Ok(())
     }
@@ -378,13 +380,13 @@ impl EntityApp {
 
 fn acknowledge(
     records: &mut Records<'_>,
-    (pair, key): (&Pair, &[u8]),
+    key: &[u8],
     (upto, error): (Stamp, Option<(Stamp, EntityError)>),
     (floor, eras): (Stamp, Eras),
 ) -> Result<Next, EntityError> {
     let Some(mut channel) = load::<Channel>(records, key)? else { return Ok(Next::Nothing) };
-    let mut has_changed = channel.drop_upto(records, pair, upto)?;
-    let page = channel.first_page(records, pair)?;
+    let mut has_changed = channel.drop_upto(records, ChannelKey(key), upto)?;
+    let page = channel.first_page(records, ChannelKey(key))?;
     let first = page.as_ref().unwrap_or(&channel.tail).first().map(|it| it.0);
     if let Some((_, error)) = error.filter(|it| Some(it.0) == first) {
         channel.due = Retries::OF_METHODS.note(

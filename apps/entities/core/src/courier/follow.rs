@@ -15,11 +15,13 @@ use crate::courier::hear::NO_ROOM_PAUSE;
 use crate::courier::tasks::Step;
 use crate::courier::{Asked, Courier, Event, StartedEffect};
 use crate::error::EntityError;
-use crate::keys::{self, JobName};
+use crate::keys::{self, ChannelKey, JobName, Pair};
 
 /// Chores that nothing waits for are sent at multiples of this, so that those of a partition share a command. While room is
 /// short, they are sent four times as often.
 const CHORES_EVERY: Duration = Duration::from_secs(1);
+/// The partitions share so many moments in that time. Each wakes the nodes, and takes a write to each link and log.
+const TURNS: u64 = 16;
 /// The pause after a failed command doubles from the first to the second.
 const RETRY_MIN: Duration = Duration::from_millis(10);
 const RETRY_MAX: Duration = Duration::from_secs(2);
@@ -73,22 +75,21 @@ impl Courier {
     pub(super) fn go_on(&mut self, key: &Bytes, next: Next) {
         let every = CHORES_EVERY / if self.tasks.is_crowded_with_channels() { 4 } else { 1 };
         let Some(task) = self.tasks.get(key) else { return };
-        let (Step::Deliver(pair, _) | Step::Chore(pair, _)) = &mut task.step else { return };
-        let (pair, now) = (std::mem::take(pair), self.now.tick);
-        let was_read = matches!(task.step, Step::Chore(_, Chore::Read { .. }));
+        let now = self.now.tick;
+        let was_read = matches!(task.step, Step::Chore(Chore::Read { .. }));
         let (step, at) = match next {
             // In a long queue, it would be outdated again before its turn.
             Next::Deliver(run) if was_read && task.is_under_way() => {
-                (Step::Deliver(pair, run), Instant(0))
+                (Step::Deliver(run), Instant(0))
             }
-            Next::Deliver(run) => (Step::Deliver(pair, run), now),
-            Next::Chore(chore @ Chore::Read { .. }) => (Step::Chore(pair, chore), now),
+            Next::Deliver(run) => (Step::Deliver(run), now),
+            Next::Chore(chore @ Chore::Read { .. }) => (Step::Chore(chore), now),
             Next::Chore(chore) => {
-                let step = Step::Chore(pair, chore);
-                let at = next_multiple(now, every, self.peeks.partitions, step.position());
+                let step = Step::Chore(chore);
+                let at = next_multiple(now, every, self.peeks.partitions, step.position(key));
                 (step, at)
             }
-            Next::Wait(pause) => (Step::Chore(pair, Chore::READ), now + pause),
+            Next::Wait(pause) => (Step::Chore(Chore::READ), now + pause),
             Next::Parked => return self.leave_to_peeks(key),
             Next::Nothing => return self.tasks.remove(key),
         };
@@ -132,7 +133,7 @@ impl Courier {
 
     fn end_chore(&mut self, key: &Bytes, ended: Ended, stamp: Stamp) {
         let Some(task) = self.tasks.get(key) else { return };
-        let (Step::Chore(_, chore), Ended::AsUsual | Ended::With(_)) = (&task.step, &ended) else {
+        let (Step::Chore(chore), Ended::AsUsual | Ended::With(_)) = (&task.step, &ended) else {
             return self.try_again(key);
         };
         let next = match ended {
@@ -168,7 +169,7 @@ impl Courier {
         let Some(task) = self.tasks.get(key) else { return };
         let mut say = |event| out.push(Out::Event(event));
         let (chore, at) = match (&task.step, reply) {
-            (Step::Deliver(pair, run), Reply::Delivered { upto, ran, refused, error }) => {
+            (Step::Deliver(run), Reply::Delivered { upto, ran, refused, error }) => {
                 self.counts.messages += u64::from(ran);
                 self.counts.refused += u64::from(refused);
                 if let Some((sent, _)) = run.messages.first().filter(|_| ran > 0) {
@@ -178,7 +179,8 @@ impl Courier {
                 }
                 if let Some((_, error)) = &error {
                     self.counts.failed += 1;
-                    let what = format!("a message from {} to {}", pair.from, pair.to);
+                    let Pair { from, to } = ChannelKey(key).pair();
+                    let what = format!("a message from {from} to {to}");
                     say(Event::Failed { what, error: error.to_string() });
                 }
                 // The mark may be of a channel that was lost together with a majority.
@@ -191,7 +193,7 @@ impl Courier {
                 };
                 (Chore::Ack { upto: upto.min(last), eras: run.eras, error }, at)
             }
-            (Step::Deliver(..), Reply::Stale { floor, era }) => {
+            (Step::Deliver(_), Reply::Stale { floor, era }) => {
                 (Chore::Read { floor, era: Some(era) }, None)
             }
             (Step::Start(job), Reply::Claimed(letter)) => {
@@ -240,7 +242,7 @@ impl Courier {
                 self.effects_running -= usize::from(!is_timer);
                 return;
             }
-            (Step::Deliver(..) | Step::Chore(..), _) => return self.try_again(key),
+            (Step::Deliver(_) | Step::Chore(_), _) => return self.try_again(key),
         };
         self.go_on(key, Next::Chore(chore));
         at.into_iter().for_each(|at| self.tasks.plan(key, at));
@@ -250,6 +252,6 @@ impl Courier {
 /// The next turn of the partition with `position`. Each has one in `every`.
 fn next_multiple(now: Instant, every: Duration, partitions: Partitions, position: Key) -> Instant {
     let every = every.as_nanos() as u64;
-    let offset = every / u64::from(partitions.count()) * u64::from(partitions.of(position).0);
+    let offset = every / TURNS * (u64::from(partitions.of(position).0) % TURNS);
     Instant((now.0 + offset + 1).next_multiple_of(every) - offset)
 }

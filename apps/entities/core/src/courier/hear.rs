@@ -14,7 +14,7 @@ use crate::app::peek::Peeked;
 use crate::courier::peeks::LEAD;
 use crate::courier::tasks::Step;
 use crate::courier::{Courier, Event};
-use crate::keys::{self, JobKey, Pair, Stored};
+use crate::keys::{self, CHANNELS, JobKey, Stored};
 use crate::records::{Channel, PARKED, read};
 
 /// With more channels than this in memory, a larger head is not kept. It is read when its turn has come.
@@ -29,20 +29,20 @@ impl Courier {
         let Some(value) = &record.value else { return self.forget(&key) };
         let partition = self.peeks.partitions.of(keys::position(&key));
         self.peeks.note_proposed(partition);
+        if key.starts_with(CHANNELS) {
+            // An announcement may be older than what the courier knows. The first era is older than any.
+            let is_later = |it: &&(u64, Stamp)| it.1 < record.freshness.version.stamp;
+            let era = self.eras.get(&partition).filter(is_later).map_or(0, |it| it.0);
+            return self.hear_of_channel(&key, value, (partition, era));
+        }
         match Stored::of(&key) {
-            Stored::Channel(pair) => {
-                // An announcement may be older than what the courier knows. The first era is older than any.
-                let is_later = |it: &&(u64, Stamp)| it.1 < record.freshness.version.stamp;
-                let era = self.eras.get(&partition).filter(is_later).map_or(0, |it| it.0);
-                self.hear_of_channel(&key, pair, value, (partition, era));
-            }
             Stored::Job(job) => self.hear_of_job(&key, job, partition),
             Stored::Published => {
                 for (topic, json) in read::<Vec<_>>(value).unwrap_or_default() {
                     out.push(Out::Event(Event::Publish(topic, json)));
                 }
             }
-            Stored::State(_) | Stored::Page(_) | Stored::Mark(_) | Stored::Other => {}
+            _ => {}
         }
     }
 
@@ -50,9 +50,7 @@ impl Courier {
         for key in &found.due {
             match Stored::of(key) {
                 _ if self.tasks.get(key).is_some() => {}
-                Stored::Channel(pair) => {
-                    self.take_on(key, Step::Chore(pair, Chore::READ), partition)
-                }
+                Stored::Channel(_) => self.take_on(key, Step::Chore(Chore::READ), partition),
                 Stored::Job(job) => self.take_on(key, Step::Start(job), partition),
                 _ => {}
             }
@@ -82,13 +80,7 @@ impl Courier {
         }
     }
 
-    fn hear_of_channel(
-        &mut self,
-        key: &Bytes,
-        pair: Pair,
-        value: &[u8],
-        (partition, era): (PartitionId, u64),
-    ) {
+    fn hear_of_channel(&mut self, key: &Bytes, value: &[u8], (partition, era): (PartitionId, u64)) {
         if let Some(task) = self.tasks.get(key).filter(|it| it.is_under_way()) {
             // The reply says what follows.
             if let Ok(Channel { last, count: count @ 1.., .. }) = read(value) {
@@ -100,19 +92,19 @@ impl Courier {
         let (last, count, is_troubled) = (channel.last, channel.count, channel.trouble.is_some());
         let is_kept = value.len() <= SMALL_HEAD_BYTES_MAX || self.tasks.counts()[0] < UNCROWDED_MAX;
         match self.tasks.get(key).map(|task| (&task.step, task.failures)) {
-            None => self.take_on(key, Step::Chore(pair, Chore::READ), partition),
+            None => self.take_on(key, Step::Chore(Chore::READ), partition),
             // The next run follows the acknowledgement of the last.
-            Some((Step::Chore(_, Chore::Ack { .. }), 0)) => {
+            Some((Step::Chore(Chore::Ack { .. }), 0)) => {
                 return self.tasks.plan(key, self.now.tick);
             }
             // The reply was sooner, and may know the receiver's era.
-            Some((Step::Chore(_, Chore::Release { at, .. } | Chore::Close { at, .. }), _))
+            Some((Step::Chore(Chore::Release { at, .. } | Chore::Close { at, .. }), _))
                 if *at == channel.clock =>
             {
                 return;
             }
-            Some((Step::Chore(_, Chore::Release { .. } | Chore::Close { .. }), _)) => {}
-            Some((Step::Chore(..), 0)) if !is_troubled => {}
+            Some((Step::Chore(Chore::Release { .. } | Chore::Close { .. }), _)) => {}
+            Some((Step::Chore(_), 0)) if !is_troubled => {}
             Some(_) => {
                 return self
                     .tasks

@@ -10,7 +10,7 @@ use peer_ring_core::key::Key;
 
 use crate::app::command::Outcome;
 use crate::app::outbox::{Chore, Run};
-use crate::keys::{JobKey, Pair};
+use crate::keys::{ChannelKey, JobKey};
 
 /// The most channels, timers and effects in memory. The others stay in the records until there is room.
 const TASKS_MAX: [usize; 3] = [65_536, 65_536, 8_192];
@@ -41,26 +41,26 @@ pub(super) struct Task {
 
 /// What is done next.
 pub(super) enum Step {
-    Deliver(Pair, Run),
-    Chore(Pair, Chore),
+    Deliver(Run),
+    Chore(Chore),
     /// A timer is fired, or an effect is claimed.
     Start(JobKey),
     Finish(JobKey, Outcome),
 }
 
 impl Step {
-    /// Where its command runs.
-    pub fn position(&self) -> Key {
+    /// Where the command of the task under `key` runs.
+    pub fn position(&self, key: &[u8]) -> Key {
         match self {
-            Self::Deliver(pair, _) => pair.to.position(),
-            Self::Chore(pair, chore) => chore.place(pair).position(),
+            Self::Deliver(_) => ChannelKey(key).receiver(),
+            Self::Chore(chore) => chore.place(ChannelKey(key)),
             Self::Start(job) | Self::Finish(job, _) => job.of.position(),
         }
     }
 
     fn class(&self) -> usize {
         match self {
-            Self::Deliver(..) | Self::Chore(..) => 0,
+            Self::Deliver(_) | Self::Chore(_) => 0,
             Self::Start(job) | Self::Finish(job, _) => 2 - usize::from(job.is_timer()),
         }
     }
@@ -148,10 +148,10 @@ impl Tasks {
     /// The messages that are known to be undelivered, and the jobs that are due.
     pub fn backlog(&self, now: Instant) -> u64 {
         let of = |task: &Task| match &task.step {
-            Step::Chore(_, Chore::Release { .. } | Chore::Close { .. }) => 0,
+            Step::Chore(Chore::Release { .. } | Chore::Close { .. }) => 0,
             // What it has delivered is known only when that is acknowledged.
-            Step::Chore(_, Chore::Ack { .. }) => task.count.saturating_sub(1).into(),
-            Step::Deliver(..) | Step::Chore(..) => task.count.max(1).into(),
+            Step::Chore(Chore::Ack { .. }) => task.count.saturating_sub(1).into(),
+            Step::Deliver(_) | Step::Chore(_) => task.count.max(1).into(),
             Step::Start(_) | Step::Finish(..) => u64::from(task.place.is_none_or(|it| it.0 <= now)),
         };
         self.all.values().map(of).sum()

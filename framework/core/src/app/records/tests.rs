@@ -103,6 +103,16 @@ fn a_typed_value_can_expire() {
 }
 
 #[test]
+fn an_expiry_is_a_tombstone_at_once_unless_that_would_be_ahead_of_its_stamp() {
+    let mut world = World::leading(Stamp::at(Wall(900)).0, &[]);
+    world.records().expire("past", Wall(900));
+    world.records().expire("ahead", Wall(901));
+    let written = ["past", "ahead"].map(|key| world.written(key));
+    assert_eq!(written.map(|it| it.value.clone()), [None, Some(Bytes::new())]);
+    assert_eq!(written.map(|it| it.freshness.expires), [900, 901]);
+}
+
+#[test]
 fn a_write_that_meets_something_newer_is_superseded_by_it() {
     let mut world = World::writing(10, &[entry("k", 1, 20), entry("l", 1, 30)]);
     let mut records = world.records();
