@@ -75,6 +75,11 @@ struct Ledger {
 
 impl Ledger {
     fn start(nodes: usize, partitions: u32) -> (Self, Vec<Option<Process>>) {
+        Self::start_with(nodes, partitions, "")
+    }
+
+    /// `data` adds to that section of the configuration.
+    fn start_with(nodes: usize, partitions: u32, data: &str) -> (Self, Vec<Option<Process>>) {
         let [peers, http] = [(); 2].map(|()| Vec::from_iter((0..nodes).map(|_| free_address())));
         let members = Vec::from_iter(
             peers.iter().enumerate().map(|(at, it)| format!("{{name: n{at}, address: '{it}'}}")),
@@ -83,7 +88,7 @@ impl Ledger {
         for (at, (peers, http)) in peers.iter().zip(&ledger.http).enumerate() {
             let text = format!(
                 "node: {{name: n{at}, threads: 1}}\nlisten: {{peers: '{peers}', http: '{http}'}}\n\
-                 ring: {{bootstrap_expect: {nodes}, partitions: {partitions}}}\ndata: {{directory: {:?}}}\n\
+                 ring: {{bootstrap_expect: {nodes}, partitions: {partitions}}}\ndata: {{directory: {:?}, {data}}}\n\
                  discovery: {{static: {{members: [{}]}}}}\nentities: {{effect_timeout_ms: 1s}}\n",
                 ledger.path(at),
                 members.join(", ")
@@ -199,6 +204,24 @@ fn money_is_conserved_and_each_timer_acts_once_although_nodes_are_killed() {
     let paid_out: i64 = by_id.values().map(|it| it.parse::<i64>().unwrap()).sum();
     assert!(planned > 10 && paid_out > 0);
     assert_eq!((sums["paid"], sums["paid_out"]), (planned.cast_signed(), paid_out));
+}
+
+#[test]
+fn the_tombstones_of_messages_do_not_wait_for_a_node_that_is_down() {
+    let (ledger, mut nodes) = Ledger::start_with(3, 8, "memory_bytes_max: 1MiB");
+    let planned = ledger.under_load(|| {
+        sleep(Duration::from_millis(500));
+        nodes[2] = None;
+        let metric = |name| ledger.client(0).metric(name);
+        until("they are collected", 2 * PATIENCE, || {
+            metric("members_lapsed") == 1 && metric("tombstones_collected_total") > 500
+        });
+        nodes[2] = Some(ledger.start_node(2));
+        ledger.client(2).until_replicated(3);
+    });
+    // It has no message left that was delivered without it.
+    nodes[1] = None;
+    assert_eq!(ledger.audit()["paid"], planned.cast_signed());
 }
 
 #[test]

@@ -255,7 +255,7 @@ impl StatusRow {
         }
         if self.members_lapsed > 0 {
             lines.push(format!(
-                "lapsed: {} of {} members, according to {address}: start or replace those that are down; until then, only agreed namespaces free their tombstones",
+                "lapsed: {} of {} members, according to {address}: start or replace those that are down; until then, only agreed namespaces and entities free their tombstones",
                 self.members_lapsed, self.members
             ));
         }

@@ -63,9 +63,10 @@ impl ReplicaStore {
 
     /// Whether every write under `key` is agreed by a majority of all owners.
     fn needs_only_a_majority(&self, key: &[u8]) -> bool {
-        let (Some(ring), Some((app, Some(namespace)))) =
-            (self.place.ring(), self.apps.origin_of(key))
-        else {
+        let origin = self.apps.origin_of(key).and_then(|(app, told)| {
+            Some((app, told.or_else(|| app.has_only_changes().then(|| app.name()))?))
+        });
+        let (Some(ring), Some((app, namespace))) = (self.place.ring(), origin) else {
             return crate::planted!("plain-records-do-not-wait", false, true);
         };
         let has_all_owners = |n: u8| ring.register(n) == ring.register(REPLICAS_MAX);
