@@ -98,7 +98,8 @@ pub trait App: Clone + Send + 'static {
 
     /// Whether every command that writes is a [`Plan::change`], among all owners or one of the [`App::replica_counts`].
     ///
-    /// A backup then need not compare the owners' records first.
+    /// A backup then need not compare the owners' records first. If the app is agreed on all owners, its tombstones do
+    /// not wait for a member that has lapsed.
     const HAS_ONLY_CHANGES: bool = false;
 
     /// Whether its handler uses [`Records::era`]. A restore then leaves a small record in each partition.

@@ -33,7 +33,7 @@ use peeks::Peeks;
 use tasks::{Step, Tasks};
 use versions::Versions;
 
-/// The most commands in flight, and the most looks among them.
+/// With so many commands in flight, no further task is taken up. And the most looks among them.
 const ASKS_MAX: usize = 512;
 const PEEKS_MAX: usize = 64;
 /// The most chores in one command.
