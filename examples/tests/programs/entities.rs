@@ -219,7 +219,7 @@ fn the_tombstones_of_messages_do_not_wait_for_a_node_that_is_down() {
         nodes[2] = Some(ledger.start_node(2));
         ledger.client(2).until_replicated(3);
     });
-    // It has no message left that was delivered without it.
+    // The returned node is now needed for a majority. A deleted message that it had kept would be paid twice.
     nodes[1] = None;
     assert_eq!(ledger.audit()["paid"], planned.cast_signed());
 }

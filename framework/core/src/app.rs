@@ -102,7 +102,7 @@ pub trait App: Clone + Send + 'static {
     /// not wait for a member that has lapsed.
     const HAS_ONLY_CHANGES: bool = false;
 
-    /// Whether its handler uses [`Records::era`]. A restore then leaves a small record in each partition.
+    /// Whether its handler uses [`Records::era`]. A restore then leaves a small record in each partition for good.
     const HAS_ERAS: bool = false;
 
     /// The command's key, which determines its partition.

@@ -25,7 +25,7 @@ use command::{Command, Reply};
 #[derive(Clone)]
 pub struct EntityApp {
     entities: Arc<Entities>,
-    /// How long after its reading a run may begin a channel; see `outbox.rs`.
+    /// A receiver without a mark or a floor refuses a run that was read longer ago; see `outbox.rs`.
     runs_for: Duration,
     /// The methods that have run, if a simulation asks.
     coverage: Option<Arc<Coverage>>,

@@ -33,8 +33,9 @@ use peeks::Peeks;
 use tasks::{Step, Tasks};
 use versions::Versions;
 
-/// With so many commands in flight, no further task is taken up. And the most looks among them.
+/// With so many commands in flight, no further task is taken up.
 const ASKS_MAX: usize = 512;
+/// The most looks in flight.
 const PEEKS_MAX: usize = 64;
 /// The most chores in one command.
 const CHORES_MAX: usize = 128;
@@ -52,7 +53,7 @@ pub struct CourierSettings {
     pub lease: Duration,
     /// With so many commands in flight, single messages wait for others to their partition.
     pub busy_from: usize,
-    /// Unless it has fewer channels than this. Then its commands are only slow, and few others would come.
+    /// With fewer channels than this, no message waits: too few would come to share a batch.
     pub busy_channels_min: usize,
 }
 

@@ -12,7 +12,7 @@ use peer_ring_core::id::PartitionId;
 
 /// A convoy leaves within this, even if the commands in flight wait for a node that hangs.
 const WAIT_MAX: Duration = Duration::from_millis(250);
-/// Those that are due within this leave together, at a turn of the chores.
+/// Deadlines are rounded down to this, the time between two turns of the chores, so that both share a wake-up.
 const STEP: Duration = Duration::from_micros(62_500);
 /// The most deliveries in all convoys. So none waits until its reading is outdated.
 const HELD_MAX: usize = 4_096;
