@@ -86,10 +86,13 @@ impl ReplicaStore {
                 }
                 Err(Skipped::Early) => Ran::Early,
                 Err(Skipped::NotDone(NotDone::Refused(refusal))) => Ran::Refused(refusal),
-                Err(Skipped::NotDone(NotDone::Missed(miss))) if computed.results.is_empty() => {
-                    return Err(self.read_ahead(now, &job.commands[1..], version, miss).into());
+                Err(Skipped::NotDone(NotDone::Missed(miss))) => {
+                    match self.to_load(now, job, (computed.results.len(), version), miss) {
+                        Some(miss) => return Err(miss.into()),
+                        None => break,
+                    }
                 }
-                Err(Skipped::NotFirst | Skipped::NotDone(NotDone::Missed(_))) => break,
+                Err(Skipped::NotFirst) => break,
             };
             computed.results.push(result);
             let records = computed.writes.len().max(computed.check.reads.len());
@@ -108,20 +111,45 @@ impl ReplicaStore {
         Ok(computed)
     }
 
-    /// Adds to `miss` what the later `commands` of its job lack, up to a page. Otherwise each would take a load and a
-    /// batch of its own. They run on trial, and nothing of that is kept.
+    /// What to load before `job` runs again, whose command `at` has missed values. With `None`, the batch ends before that
+    /// command, so that the earlier ones do not wait for the disk.
+    ///
+    /// The first batch of a ballot waits all the same, for at most a page. The other owners leave a proposer alone for just
+    /// that batch. If it served only a few of the commands that wait at each of them, they would outbid each other in turn.
     #[cold]
+    fn to_load(
+        &mut self,
+        now: Now,
+        job: &Job,
+        (at, version): (usize, Version),
+        CacheMiss(mut keys): CacheMiss,
+    ) -> Option<CacheMiss> {
+        let (have_run, later) = (&job.commands[..at], &job.commands[at + 1..]);
+        let may_run_again = || have_run.iter().all(|it| it.app != backup::APP);
+        if at > 0 && !(job.previous.is_first() && may_run_again()) {
+            return None;
+        }
+        have_run.iter().for_each(|it| self.apps.renew(it.app, &self.spare_apps));
+        let is_whole = self.read_ahead(now, later, version, &mut keys);
+        (at == 0 || is_whole).then_some(CacheMiss(keys))
+    }
+
+    /// Adds to `keys` what `commands` lack, up to a page, and returns whether that is all. Otherwise
+    /// each would take a load and a batch of its own. They run on trial, and nothing of that is kept.
     fn read_ahead(
         &mut self,
         now: Now,
         commands: &[Command],
         version: Version,
-        CacheMiss(mut keys): CacheMiss,
-    ) -> CacheMiss {
-        let (grant, mut bytes) = (Grant::ExecuteAndReplicate(version), 0);
+        keys: &mut Vec<Bytes>,
+    ) -> bool {
+        let grant = Grant::ExecuteAndReplicate(version);
+        let mut bytes: usize = keys.iter().map(|key| self.value_bytes(key)).sum();
+        let is_full =
+            |bytes, keys: &[Bytes]| bytes >= PAGE_BYTES_MAX || keys.len() >= PAGE_RECORDS_MAX;
         for Command { app, bytes: command, .. } in commands {
-            if *app == backup::APP || bytes >= PAGE_BYTES_MAX || keys.len() >= PAGE_RECORDS_MAX {
-                break;
+            if *app == backup::APP || is_full(bytes, keys) {
+                return false;
             }
             let run =
                 Run { app: *app, command, grant, wants_seen: false, is_change: true, pending: &[] };
@@ -133,12 +161,16 @@ impl ReplicaStore {
             };
             for key in more {
                 if !keys.contains(&key) {
-                    bytes += self.table.get(&key).map_or(0, |it| it.value_bytes());
+                    bytes += self.value_bytes(&key);
                     keys.push(key);
                 }
             }
         }
-        CacheMiss(keys)
+        !is_full(bytes, keys)
+    }
+
+    fn value_bytes(&self, key: &[u8]) -> usize {
+        self.table.get(key).map_or(0, |it| it.value_bytes())
     }
 
     /// The splices for `writes`. Where values are evicted, an acceptor would often have to read the base from its disk.

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::change::{Command, Computed, Job, Task, TaskResult, Vote};
+use crate::table::page_size::PAGE_RECORDS_MAX;
 
 impl World {
     /// Computes a mixed change that follows slot 1.
@@ -18,9 +19,9 @@ impl World {
         self.compute_all(keys.iter().map(command).collect())
     }
 
-    fn begin_job(&mut self, commands: Vec<Command>) -> Option<Out> {
+    fn begin_job(&mut self, previous: Slot, commands: Vec<Command>) -> Option<Out> {
         let job = Job {
-            previous: slot(1),
+            previous,
             version: Version { epoch: self.since(), ..version(60) },
             commands: commands.into(),
             newer: Vec::new(),
@@ -31,7 +32,11 @@ impl World {
     }
 
     fn compute_all(&mut self, commands: Vec<Command>) -> Computed {
-        match self.begin_job(commands) {
+        self.compute_after(slot(1), commands)
+    }
+
+    fn compute_after(&mut self, previous: Slot, commands: Vec<Command>) -> Computed {
+        match self.begin_job(previous, commands) {
             Some(Out::TaskDone { result: Ok(result), .. }) => match *result {
                 TaskResult::Computed(computed) => computed,
                 other => panic!("{other:?}"),
@@ -505,23 +510,50 @@ fn a_change_that_relies_on_an_expiry_names_the_record_in_its_check() {
     }
 }
 
-#[test]
-fn one_load_brings_what_all_commands_of_a_job_lack() {
-    let (mut world, stored) = (World::agreed(), ["x", "y", "z"].map(|key| entry(key, 2, 5)));
+/// A replica that has evicted `stored`.
+fn evicted(stored: &[Entry]) -> World {
+    let mut world = World::agreed();
     world.apply(stored.to_vec());
     // The first round may spare them.
     for _ in 0..2 {
         world.store.evict(u64::MAX, &|_| false);
     }
-    let commands = Vec::from(["x", "new", "z", "x"].map(|key| {
-        let (app, bytes) = (AppId::of(sample::APP), encode(&Note::Add(key.into(), 1)));
+    world
+}
+
+fn additions(keys: &[impl AsRef<str>]) -> Vec<Command> {
+    Vec::from_iter(keys.iter().map(|key| {
+        let (app, bytes) = (AppId::of(sample::APP), encode(&Note::Add(key.as_ref().into(), 1)));
         Command { app, bytes, is_mixed: false, is_plain: false }
-    }));
-    let Some(Out::CacheMiss(_, miss)) = world.begin_job(commands.clone()) else {
-        panic!("nothing is missed")
-    };
-    assert_eq!(miss.0, [&stored[0], &stored[2]].map(|it| it.key.clone()));
-    [&stored[0], &stored[2]].iter().for_each(|it| world.store.reload(&it.key, it.record.view()));
-    let computed = world.compute_all(commands);
-    assert_eq!((computed.results.len(), computed.writes.len()), (4, 3));
+    }))
+}
+
+#[test]
+fn one_load_brings_what_all_commands_of_a_ballot_s_first_job_lack() {
+    let stored = ["x", "y", "z"].map(|key| entry(key, 2, 5));
+    for keys in [["x", "new", "z", "x"], ["new", "x", "z", "x"]] {
+        let mut world = evicted(&stored);
+        let Some(Out::CacheMiss(_, miss)) = world.begin_job(slot(1), additions(&keys)) else {
+            panic!("nothing is missed")
+        };
+        let lacked = [&stored[0], &stored[2]];
+        assert_eq!(miss.0, lacked.map(|it| it.key.clone()));
+        lacked.iter().for_each(|it| world.store.reload(&it.key, it.record.view()));
+        let computed = world.compute_all(additions(&keys));
+        assert_eq!((computed.results.len(), computed.writes.len()), (4, 3));
+    }
+}
+
+#[test]
+fn a_later_job_ends_before_the_command_that_would_wait_for_the_disk() {
+    let mut world = evicted(&[entry("x", 2, 5)]);
+    world.decide(2, Previous::Slot(slot(1)), batch(6, &[]));
+    assert_eq!(world.compute_after(slot(2), additions(&["new", "x"])).results.len(), 1);
+}
+
+#[test]
+fn so_does_a_first_job_that_lacks_more_than_a_page() {
+    let keys = Vec::from_iter((0..=PAGE_RECORDS_MAX).map(|it| format!("k{it}")));
+    let mut world = evicted(&Vec::from_iter(keys[1..].iter().map(|key| entry(key, 2, 5))));
+    assert_eq!(world.compute_all(additions(&keys)).results.len(), 1);
 }
