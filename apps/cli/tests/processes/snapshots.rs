@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use std::{fs, thread};
 
-use peer_ring::{App, Key, Plan, Records, Wall};
+use peer_ring::{App, Failure, Key, Plan, Records, Wall};
 use peer_ring_core::backup::RawRecord;
 use peer_ring_server::{RunningServer, Server};
 use peer_ring_testkit::PATIENCE;
@@ -367,7 +367,8 @@ fn only_an_app_that_has_asked_for_eras_is_told_one() {
     let desk = Desk::start(1);
     assert_eq!(desk.ask::<true>(Note::Era("any".into())), (Some(0), false));
     let scraps = desk.server.handle::<Notes<false>>();
-    assert!(desk.runtime.block_on(scraps.ask(Note::Era("any".into()))).is_err());
+    let asked = desk.runtime.block_on(scraps.ask(Note::Era("any".into())));
+    assert_eq!(asked, Err(Failure::Panicked));
 }
 
 #[test]

@@ -10,10 +10,12 @@ use bytes::Bytes;
 use peer_ring_core::actor::Instant;
 use peer_ring_core::id::PartitionId;
 
+use crate::courier::follow::{CHORES_EVERY, TURNS};
+
 /// A convoy leaves within this, even if the commands in flight wait for a node that hangs.
 const WAIT_MAX: Duration = Duration::from_millis(250);
 /// Deadlines are rounded down to this, the time between two turns of the chores, so that both share a wake-up.
-const STEP: Duration = Duration::from_micros(62_500);
+const STEP: Duration = CHORES_EVERY.checked_div(TURNS as u32).unwrap();
 /// The most deliveries in all convoys. So none waits until its reading is outdated.
 const HELD_MAX: usize = 4_096;
 

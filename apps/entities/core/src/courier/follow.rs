@@ -19,9 +19,9 @@ use crate::keys::{self, ChannelKey, JobName, Pair};
 
 /// Chores that nothing waits for are sent at multiples of this, so that those of a partition share a command. While room is
 /// short, they are sent four times as often.
-const CHORES_EVERY: Duration = Duration::from_secs(1);
+pub(super) const CHORES_EVERY: Duration = Duration::from_secs(1);
 /// The partitions are spread over so many turns in that time. Each turn wakes the nodes, and writes to each link and log.
-const TURNS: u64 = 16;
+pub(super) const TURNS: u64 = 16;
 /// The pause after a failed command doubles from the first to the second.
 const RETRY_MIN: Duration = Duration::from_millis(10);
 const RETRY_MAX: Duration = Duration::from_secs(2);
