@@ -87,7 +87,7 @@ impl ReplicaStore {
                 Err(Skipped::Early) => Ran::Early,
                 Err(Skipped::NotDone(NotDone::Refused(refusal))) => Ran::Refused(refusal),
                 Err(Skipped::NotDone(NotDone::Missed(miss))) => {
-                    match self.to_load(now, job, (computed.results.len(), version), miss) {
+                    match self.plan_load(now, job, (computed.results.len(), version), miss) {
                         Some(miss) => return Err(miss.into()),
                         None => break,
                     }
@@ -114,10 +114,10 @@ impl ReplicaStore {
     /// What to load before `job` runs again, whose command `at` has missed values. With `None`, the batch ends before that
     /// command, so that the earlier ones do not wait for the disk.
     ///
-    /// The first batch of a ballot waits all the same, for at most a page. The other owners leave a proposer alone for just
-    /// that batch. If it served only a few of the commands that wait at each of them, they would outbid each other in turn.
+    /// The first batch of a ballot waits all the same, if it lacks less than a page. The other owners leave a proposer alone
+    /// for just that batch. If each served only a few of the commands that wait for it, they would outbid each other in turn.
     #[cold]
-    fn to_load(
+    fn plan_load(
         &mut self,
         now: Now,
         job: &Job,
@@ -134,8 +134,8 @@ impl ReplicaStore {
         (at == 0 || is_whole).then_some(CacheMiss(keys))
     }
 
-    /// Adds to `keys` what `commands` lack, up to a page, and returns whether that is all. Otherwise
-    /// each would take a load and a batch of its own. They run on trial, and nothing of that is kept.
+    /// Adds to `keys` what `commands` lack, up to a page, and returns whether that is all. Otherwise each would take a
+    /// load and a batch of its own. They run on trial, and nothing of that is kept.
     fn read_ahead(
         &mut self,
         now: Now,
