@@ -9,6 +9,8 @@ pub(super) mod front;
 pub(super) mod peer;
 pub(super) mod problem;
 pub(super) mod stream;
+#[cfg(test)]
+mod tests;
 
 use std::io;
 use std::sync::{Arc, LazyLock};

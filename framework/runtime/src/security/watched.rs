@@ -57,7 +57,7 @@ impl<T: Send + Sync + 'static> Watched<T> {
     ) -> Result<Self, FileError> {
         Self::files(what, [path], move |[file]| {
             let text = str::from_utf8(&file.bytes).map_err(|_| file.wrong("it is not UTF-8"))?;
-            parse(text).map_err(|problem| file.wrong(problem))
+            parse(text.trim_start_matches('\u{feff}')).map_err(|problem| file.wrong(problem))
         })
     }
 

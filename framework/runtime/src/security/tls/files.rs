@@ -12,6 +12,9 @@ use tokio_rustls::rustls::{Error, RootCertStore};
 use super::PROVIDER;
 use crate::security::watched::{FileContents, FileError};
 
+/// The kinds of keys that the provider has.
+pub(super) const KINDS: &str = "ECDSA on P-256 or P-384, Ed25519, or RSA of 2048 to 4096 bits";
+
 /// The files with which a node proves who it is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CertificateFiles {
@@ -29,11 +32,11 @@ pub(super) fn certified_key(
     if ParsedCertificate::try_from(&chain[0]).is_err() {
         return Err(certificate.wrong("it is not an X.509 certificate of version 3"));
     }
-    let der = PrivateKeyDer::from_pem_slice(&key.bytes);
+    let der = PrivateKeyDer::from_pem_slice(&without_marks(key));
     let der = der.map_err(|_| key.wrong("it holds no unencrypted private key in PEM"))?;
     CertifiedKey::from_der(chain, der, &PROVIDER).map_err(|error| match error {
         Error::InconsistentKeys(_) => key.wrong("it is not the key of the certificate"),
-        other => key.wrong(other),
+        _ => key.wrong(format_args!("it is damaged, or its key is not {KINDS}")),
     })
 }
 
@@ -46,10 +49,15 @@ pub(super) fn authorities(file: &FileContents) -> Result<Arc<RootCertStore>, Fil
 }
 
 /// At least one certificate.
-fn certificates(file: &FileContents) -> Result<Vec<CertificateDer<'static>>, FileError> {
-    match CertificateDer::pem_slice_iter(&file.bytes).collect::<Result<Vec<_>, _>>() {
+pub(super) fn certificates(file: &FileContents) -> Result<Vec<CertificateDer<'static>>, FileError> {
+    match CertificateDer::pem_slice_iter(&without_marks(file)).collect::<Result<Vec<_>, _>>() {
         Ok(found) if found.is_empty() => Err(file.wrong("it holds no certificate in PEM")),
         Ok(found) => Ok(found),
         Err(_) => Err(file.wrong("its PEM is cut or damaged")),
     }
+}
+
+/// The text of `file` without byte order marks. One hides the block after it, also where files were concatenated.
+fn without_marks(file: &FileContents) -> Vec<u8> {
+    String::from_utf8_lossy(&file.bytes).replace('\u{feff}', "").into_bytes()
 }

@@ -9,10 +9,11 @@ use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::sign::SingleCertAndKey;
 
+use super::expiry::Expiry;
 use super::files::{CertificateFiles, certified_key};
 use super::problem::TlsProblem;
 use super::stream::{Stream, Transport};
-use super::{PROVIDER, expiry, starts_with_tls};
+use super::{PROVIDER, starts_with_tls};
 use crate::security::audit;
 use crate::security::watched::{FileContents, FileError, Watched};
 
@@ -49,9 +50,10 @@ impl FrontTls {
     /// # Errors
     /// A file is unreadable or invalid.
     pub fn watch(own: &CertificateFiles) -> Result<Self, FileError> {
-        let load = |[certificate, key]: &[FileContents; 2]| {
+        let mut expiry = Expiry::default();
+        let load = move |[certificate, key]: &[FileContents; 2]| {
             let own = certified_key(certificate, key)?;
-            let expires_s = expiry::of(&own);
+            let expires_s = expiry.replace(certificate, &own.cert, &[])?;
             let server = ServerConfig::builder_with_provider(PROVIDER.clone())
                 .with_safe_default_protocol_versions()
                 .expect("ring has them")

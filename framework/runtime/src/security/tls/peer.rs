@@ -23,10 +23,11 @@ use tokio_rustls::rustls::{
 };
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-use super::files::{CertificateFiles, authorities, certified_key};
+use super::expiry::Expiry;
+use super::files::{CertificateFiles, authorities, certificates, certified_key};
 use super::problem::TlsProblem;
 use super::stream::{PLAIN_LINK, Stream, Transport};
-use super::{PROVIDER, expiry, starts_with_tls};
+use super::{PROVIDER, starts_with_tls};
 use crate::security::audit;
 use crate::security::watched::{FileContents, FileError, Watched};
 
@@ -75,7 +76,8 @@ impl PeerTls {
             problem: format!("it cannot name the cluster: {cluster} is not valid in a DNS name"),
         })?;
         let (paths, named) = ([&own.certificate, &own.key, authority], name.clone());
-        let load = move |files: &[FileContents; 3]| PeerConfigs::load(files, &named);
+        let mut expiry = Expiry::default();
+        let load = move |files: &[FileContents; 3]| PeerConfigs::load(files, &named, &mut expiry);
         let configs = Watched::files("the certificates for peers", paths, load)?;
         Ok(Self { configs, name, is_optional: false })
     }
@@ -155,17 +157,18 @@ impl PeerConfigs {
     fn load(
         [certificate, key, authority]: &[FileContents; 3],
         name: &ServerName<'static>,
+        expiry: &mut Expiry,
     ) -> Result<Self, FileError> {
         let (own, roots) = (certified_key(certificate, key)?, authorities(authority)?);
         let chains = WebPkiClientVerifier::builder_with_provider(roots.clone(), PROVIDER.clone());
         let chains = chains.build().map_err(|error| authority.wrong(error))?;
+        let expires_s = expiry.replace(certificate, &own.cert, &certificates(authority)?)?;
         let verifier = Arc::new(MemberVerifier { chains, name: name.clone() });
         let checked = verifier.verify_client_cert(&own.cert[0], &own.cert[1..], UnixTime::now());
         let flaw = checked.err().map(|error| TlsProblem::from(&error).to_string());
         if let Some(why) = &flaw {
             tracing::warn!(%why, "peers will refuse this node");
         }
-        let expires_s = expiry::of(&own);
         let own = Arc::new(SingleCertAndKey::from(own));
         let mut server = ServerConfig::builder_with_provider(PROVIDER.clone())
             .with_protocol_versions(&[&TLS13])

@@ -5,6 +5,8 @@ use std::io::{self, ErrorKind};
 use thiserror::Error;
 use tokio_rustls::rustls::{AlertDescription, CertificateError, Error};
 
+use super::files::KINDS;
+
 /// Why a TLS handshake failed. "It" is the other end.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum TlsProblem {
@@ -68,6 +70,10 @@ fn describe(flaw: &CertificateError) -> String {
         }
         CertificateError::NotValidForNameContext { expected, .. } => {
             format!("is for another cluster or host: it lacks the name {}", expected.to_str())
+        }
+        CertificateError::UnsupportedSignatureAlgorithmContext { .. }
+        | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => {
+            format!("has a signature that cannot be checked: sign with SHA-2, and {KINDS}")
         }
         // rustls has no variant for this one.
         other if other.to_string().contains("CaUsedAsEndEntity") => {
