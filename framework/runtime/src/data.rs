@@ -163,11 +163,15 @@ impl DataDirectory {
     }
 }
 
-/// Creates a directory and its parents, so that they outlast a power failure.
+/// Creates a directory that is closed to other users, and its parents, so that they outlast a power failure.
 fn create_durably(path: &Path) -> io::Result<()> {
     let path = std::path::absolute(path)?;
     let new = path.ancestors().take_while(|it| !it.exists()).count();
-    fs::create_dir_all(&path)?;
+    path.parent().map_or(Ok(()), fs::create_dir_all)?;
+    let mut builder = fs::DirBuilder::new();
+    #[cfg(unix)]
+    std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
+    builder.recursive(true).create(&path)?;
     path.ancestors().skip(1).take(new).try_for_each(|parent| File::open(parent)?.sync_all())
 }
 

@@ -46,6 +46,8 @@ impl Database {
     pub fn open(directory: &Path, partitions: Partitions) -> Result<Self, StorageError> {
         let failed = |source| StorageError::Io { path: directory.to_owned(), source };
         fs::create_dir_all(directory).map_err(failed)?;
+        #[cfg(unix)]
+        close_to_others(directory);
         let shared = SharedTables::at(directory);
         let tables = shared.open()?;
         let (mut last, mut skips_frames) = (0, tables.has_gap()?);
@@ -339,5 +341,14 @@ impl Database {
 
     fn failed(&self, source: io::Error) -> StorageError {
         StorageError::Io { path: self.directory.clone(), source }
+    }
+}
+
+/// Leaves `directory` to its user and its group. Only its user can, and some file systems have no modes.
+#[cfg(unix)]
+fn close_to_others(directory: &Path) {
+    use std::os::unix::fs::PermissionsExt;
+    if let Ok(mode) = fs::metadata(directory).map(|it| it.permissions().mode()) {
+        let _ = fs::set_permissions(directory, fs::Permissions::from_mode(mode & !0o007));
     }
 }
