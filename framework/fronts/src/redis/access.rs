@@ -39,15 +39,16 @@ impl Access {
         access
     }
 
-    /// Applies any change of the users' file. Returns whether the client has lost the right to read keys, or
-    /// that to read in `module`.
+    /// The users' file, if it has changed since the last call.
     #[inline]
-    pub(super) fn follow_users(&mut self, module: &str) -> bool {
-        let Some(users) = self.users.changed() else { return false };
-        let before = [self.may_read_keys(), self.has(Rights::READ, module)];
+    pub(super) fn changed_users(&mut self) -> Option<Arc<Users>> {
+        self.users.changed()
+    }
+
+    /// Takes the rights that its user has now.
+    pub(super) fn follow(&mut self, users: &Users) {
         let renewed = self.login.as_ref().and_then(|login| users.renew(login));
         self.set(renewed.or_else(|| users.anonymous()));
-        before[0] && !self.may_read_keys() || before[1] && !self.has(Rights::READ, module)
     }
 
     pub(super) fn may_read_keys(&self) -> bool {
@@ -59,7 +60,7 @@ impl Access {
         self.rights
     }
 
-    fn has(&self, rights: Rights, module: &str) -> bool {
+    pub(super) fn has(&self, rights: Rights, module: &str) -> bool {
         self.login.as_ref().is_some_and(|it| it.user.rights_in(module).contains(rights))
     }
 
@@ -74,7 +75,7 @@ impl Access {
     }
 
     /// Runs `AUTH`.
-    pub fn auth(&mut self, request: &Request) -> Result<(), Refusal> {
+    pub(super) fn auth(&mut self, request: &Request) -> Result<(), Refusal> {
         let default = DEFAULT_USER.as_bytes();
         match (request.get(1), request.get(2), request.count()) {
             (Some(password), _, 2) => match self.users.current().find(default) {

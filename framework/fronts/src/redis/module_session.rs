@@ -112,7 +112,7 @@ impl ModuleSession {
         let (front, client) = (Arc::clone(&state.front), Arc::clone(&state.client));
         match handler {
             Handler::Auth => {
-                state.access.auth(request)?;
+                state.auth(request)?;
                 state.writer().simple("OK");
             }
             Handler::Client => write_client(request, &client, &front, &mut state.writer())?,

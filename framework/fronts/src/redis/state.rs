@@ -8,6 +8,7 @@ use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
+use peer_ring::security::Rights;
 
 use super::access::Access;
 use super::clients::RegisteredClient;
@@ -71,10 +72,27 @@ impl SessionState {
     /// Reads the clock and the client's rights once for the whole turn.
     #[inline]
     pub fn begin_turn(&mut self) {
-        if self.access.follow_users(self.front.pushes.as_ref().map_or("", |it| it.0)) {
-            self.pushes.are_revoked = self.pushes.subscriber.is_some();
+        if let Some(users) = self.access.changed_users() {
+            self.change_access(|access| access.follow(&users));
         }
         self.now = Instant::now();
+    }
+
+    /// Changes the client's user or rights. Its pushes end if it loses the right to read keys, or that to read topics.
+    #[cold]
+    fn change_access<T>(&mut self, change: impl FnOnce(&mut Access) -> T) -> T {
+        let module = self.front.pushes.as_ref().map_or("", |it| it.0);
+        let readable = |access: &Access| [access.may_read_keys(), access.has(Rights::READ, module)];
+        let before = readable(&self.access);
+        let result = change(&mut self.access);
+        let has_lost = before.into_iter().zip(readable(&self.access)).any(|(had, has)| had && !has);
+        self.pushes.are_revoked |= has_lost && self.pushes.subscriber.is_some();
+        result
+    }
+
+    /// Runs `AUTH`, apart from its reply.
+    pub fn auth(&mut self, request: &Request) -> Result<(), Refusal> {
+        self.change_access(|access| access.auth(request))
     }
 
     /// Records the current command for `CLIENT LIST`, by its index among the front's own.
@@ -112,7 +130,7 @@ impl SessionState {
     pub fn hello(&mut self, request: &Request) -> Result<(), Refusal> {
         let HelloArgs { protocol, name, login } = HelloArgs::read(request)?;
         match login {
-            Some((user, password)) => self.access.log_in(user, password)?,
+            Some((user, password)) => self.change_access(|it| it.log_in(user, password))?,
             None if self.access.is_logged_in() => {}
             None => return Err(Refusal::HelloWithoutLogin),
         }

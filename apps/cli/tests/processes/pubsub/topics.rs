@@ -217,6 +217,18 @@ fn every_front_asks_for_rights_and_takes_them_back() {
     assert_eq!(trusted.next(), "*[pmessage __key* __keyspace@0__:secret set]");
     assert_eq!(reader.ask("PING"), "*[pong ]", "it may not read the keys");
 
+    for login in ["AUTH", "HELLO 3 AUTH"] {
+        let mut changing = cluster.redis(0);
+        changing.ask(&format!("HELLO 3 AUTH ann {ann}"));
+        changing.ask("SUBSCRIBE news");
+        assert!(!changing.ask(&format!("{login} eve {eve}")).starts_with('-'));
+        writer.ask("PUBLISH news first");
+        assert!(changing.next().contains("first"));
+        changing.ask(&format!("{login} bob {bob}"));
+        writer.ask("PUBLISH news second");
+        assert_eq!(changing.next(), "", "its new user may not read topics");
+    }
+
     let get = |path, password| {
         Events::get(cluster.http(0), path, &format!("authorization: Bearer {password}"))
     };

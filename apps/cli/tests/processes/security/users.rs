@@ -144,7 +144,10 @@ fn over_the_redis_protocol_each_user_has_its_own_rights_and_no_others() {
         allowed
     };
     assert_eq!(allowed(node.redis(), "-NOAUTH"), [""; 0]);
-    for line in ["INCR n", "SET k v GET", "GETSET k v", "GETEX k", "RENAME k k", "EVAL return 0"] {
+    let zadd = format!("ZADD z {}INCR 0 m", "XX ".repeat(20));
+    for line in
+        ["INCR n", "SET k v GET", "GETSET k v", "GETEX k", "RENAME k k", "EVAL return 0", &zadd]
+    {
         for (user, password) in [("writer", &node.writer), ("reader", &node.reader)] {
             assert!(
                 node.redis_as(user, password).ask(line).starts_with("-NOPERM"),
@@ -260,6 +263,26 @@ fn open_connections_follow_the_file() {
     until("the default user is shut", PATIENCE, || anybody.ask("GET k").starts_with("-NOAUTH"));
     assert_eq!(node.redis_as("admin", &node.admin).ask("CLIENT KILL USER reader"), ":1");
     assert!(!node.cluster.said(0).contains("hunter2"));
+}
+
+#[test]
+fn other_users_of_the_machine_cannot_read_the_records() {
+    use std::os::unix::fs::PermissionsExt;
+    let folder = tempfile::tempdir().unwrap();
+    let data = folder.path().join("data");
+    let (records, mut cluster) = (data.join("records"), Growing::new(""));
+    let mut modes_after_a_start = || {
+        cluster.launch_with(0, &[("PEER_RING_DATA_DIRECTORY", data.to_str().unwrap())]);
+        cluster.wait_replicated();
+        cluster.kill(0);
+        [&data, &records].map(|it| it.metadata().unwrap().permissions().mode() & 0o777)
+    };
+    assert_eq!(modes_after_a_start()[0], 0o700);
+    // As an earlier release left them.
+    for path in [&data, &records] {
+        fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
+    }
+    assert_eq!(modes_after_a_start(), [0o755, 0o750]);
 }
 
 #[test]

@@ -32,7 +32,7 @@ impl<N: SessionNode> Session<N> {
             SessionCommand::Acl => {
                 self.write_local(row, |writer| write_acl(&request, &client, &front, writer))
             }
-            SessionCommand::Auth => match self.state.access.auth(&request) {
+            SessionCommand::Auth => match self.state.auth(&request) {
                 Ok(()) => self.write_status(row, "OK"),
                 Err(refusal) => self.refuse(row.index, &refusal.into()),
             },

@@ -68,9 +68,14 @@ pub(in crate::redis) const ROWS: &[Row] = rows! { SortedSet;
         => Run(|call| Ok(call.open(1)?.score(&call.words[2])?.into()));
 };
 
+/// The options of `ZADD`. Each may be repeated.
+const OPTIONS: [&str; 6] = ["NX", "XX", "GT", "LT", "CH", "INCR"];
+
 /// With `INCR`, `ZADD` shows the score.
 fn zadd_needs(request: &Request) -> Need {
-    let adds = request.iter().skip(2).take(6).any(|it| it.eq_ignore_ascii_case(b"INCR"));
+    let is_option = |word: &[u8]| OPTIONS.iter().any(|it| word.eq_ignore_ascii_case(it.as_bytes()));
+    let mut options = request.iter().skip(2).take_while(|word| is_option(word));
+    let adds = options.any(|it| it.eq_ignore_ascii_case(b"INCR"));
     if adds { Need::ReadWrite } else { Need::Write }
 }
 
@@ -95,7 +100,6 @@ impl Call<'_> {
     }
 
     fn add_scored(self, always_adds: bool) -> Result {
-        const OPTIONS: [&str; 6] = ["NX", "XX", "GT", "LT", "CH", "INCR"];
         let is_option = |at: &usize| OPTIONS.iter().any(|option| self.is(*at, option));
         let first = (2..).find(|at| !is_option(at)).unwrap_or(2);
         let [nx, xx, gt, lt, counts_changes, adds] =
