@@ -66,6 +66,12 @@ async fn register(
     if function::built_in(&name).is_some() {
         return Err(Problem::bad("CantEvalBody", format!("{name} is built in")));
     }
+    // The original's clients send JavaScript. As a constant, it would replace the register's value.
+    if body.is_string() {
+        let why =
+            r#"a function is a JSON expression, not code; a constant text is ["quote", TEXT]"#;
+        return Err(Problem::bad("CantEvalBody", why));
+    }
     if !function::is_valid(&body) {
         return Err(Problem::bad(
             "CantEvalBody",

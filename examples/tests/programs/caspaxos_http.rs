@@ -94,6 +94,7 @@ fn changes_have_their_shapes_and_errors() {
     let register =
         |body| acceptors.post(1, "/register-change", &json!({"name": "max", "body": body}));
     assert_eq!(register(json!(["eval", "1"])).1["code"], "CantEvalBody");
+    assert_eq!(register(json!("_ => state => state")).1["code"], "CantEvalBody");
     let built_in = acceptors.post(1, "/register-change", &json!({"name": "read", "body": 7}));
     assert_eq!(built_in.1["code"], "CantEvalBody");
     assert_eq!(acceptors.post(1, "/change", &json!({})).1["code"], "UnknownError");
