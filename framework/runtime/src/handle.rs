@@ -43,6 +43,7 @@ use crate::node::stop::{ShutdownPhase, Stopper};
 use crate::operating::metrics::NodeMetrics;
 use crate::operating::overview::Overviews;
 use crate::operating::stats::{LinkStats, NodeStats, ShardStats};
+use crate::security::User;
 use crate::trace::{Collector, SlowLog, Wanted};
 
 /// What each MiB adds to a command's timeout. At 4 MiB/s, a silent primary is awaited for two transfers, first by
@@ -336,13 +337,24 @@ impl<A: App> Handle<A> {
         self.shared.metrics.register(add);
     }
 
+    /// Adds metrics whose labels may show what needs the right `read:NAME`. `add` is called twice, and is told whether
+    /// it adds those for users who have that right.
+    pub fn register_by_right(&self, name: &str, add: impl FnMut(&mut Registry, bool)) {
+        self.shared.metrics.register_by_right(name, add);
+    }
+
     /// All metrics, as OpenMetrics text.
     pub async fn render_metrics(&self) -> String {
+        self.render_metrics_for(None).await
+    }
+
+    /// The same as a user sees them.
+    pub(crate) async fn render_metrics_for(&self, user: Option<&User>) -> String {
         let stats = self.shared.stats().await;
         let (view, is_held_back) = (self.view(), self.shared.held_back().await.is_some());
         self.shared.metrics.note_ring(view.ring.as_deref());
         self.shared.metrics.note_incidents(self.shared.copies(), is_held_back, self.shared.disk());
-        self.shared.metrics.render(stats)
+        self.shared.metrics.render(stats, user)
     }
 
     /// Returns the index of the command's shard and the encoded request.

@@ -81,6 +81,9 @@ pub(super) async fn admit(
     } else if !is_safe && !guard.paths.has(request.uri()) {
         request = guard.admit_operation(&requester, request).await?;
     }
+    if request.uri().path() == "/metrics" {
+        request.extensions_mut().insert(requester.login.clone());
+    }
     request.extensions_mut().insert(requester);
     Ok(traces::run(&*guard.node, &guard.paths, request, next).await)
 }

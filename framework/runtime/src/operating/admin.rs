@@ -44,7 +44,7 @@ use axum::http::{StatusCode, Uri, header};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use axum::{Json, Router};
+use axum::{Extension, Json, Router};
 use peer_ring_core::app::App;
 use peer_ring_core::id::{PartitionId, Seat};
 use peer_ring_core::key::Key;
@@ -57,6 +57,7 @@ pub use self::dashboard::dashboard;
 pub use self::operate::refused;
 pub use self::origin::is_cross_origin;
 use crate::handle::Handle;
+use crate::security::Login;
 
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 const OWNERS: &str = "/v1/ring/owners/";
@@ -86,8 +87,13 @@ async fn refuse_other_sites(request: Request, next: Next) -> Response {
     next.run(request).await
 }
 
-async fn metrics<A: App + Sync>(State(handle): State<Handle<A>>) -> Response {
-    ([(header::CONTENT_TYPE, OPEN_METRICS)], handle.render_metrics().await).into_response()
+/// A front with users passes the `login`.
+async fn metrics<A: App + Sync>(
+    State(handle): State<Handle<A>>,
+    login: Option<Extension<Login>>,
+) -> Response {
+    let text = handle.render_metrics_for(login.as_ref().map(|it| &*it.user)).await;
+    ([(header::CONTENT_TYPE, OPEN_METRICS)], text).into_response()
 }
 
 async fn ring<A: App + Sync>(State(handle): State<Handle<A>>) -> Response {

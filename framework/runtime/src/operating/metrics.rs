@@ -9,7 +9,7 @@ use peer_ring_core::peer::Lane;
 use peer_ring_core::reconfiguration::node_status::Capacity;
 use peer_ring_core::ring::Ring;
 use prometheus_client::collector::Collector;
-use prometheus_client::encoding::text::encode;
+use prometheus_client::encoding::text::{encode, encode_registry};
 use prometheus_client::encoding::{DescriptorEncoder, NoLabelSet};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::Counter;
@@ -19,10 +19,13 @@ use prometheus_client::registry::Registry;
 use crate::lock::lock;
 use crate::operating::copies::Copies;
 use crate::operating::stats::{LATENCY_BOUNDS_US, LinkStats, NodeStats};
+use crate::security::{Rights, User};
 
 /// The registry of one node: its own metrics and those of its apps.
 pub(crate) struct NodeMetrics {
     registry: Mutex<Registry>,
+    /// The name in a grant, and the metrics for users without and with the right to read there.
+    by_right: Mutex<Vec<(String, [Registry; 2])>>,
     latest: LatestCounts,
     unfinalized: Gauge,
     suspect: Gauge,
@@ -30,6 +33,8 @@ pub(crate) struct NodeMetrics {
     /// In the order of [`INCIDENTS`].
     incidents: [Gauge; INCIDENTS.len()],
 }
+
+const PREFIX: &str = "peer_ring";
 
 const INCIDENTS: [(&str, &str); 5] = [
     ("copies_missing", "Copies of partitions on members that do not answer this node"),
@@ -49,7 +54,7 @@ struct LatestCounts(Arc<Mutex<NodeStats>>);
 impl NodeMetrics {
     pub(crate) fn new(failed_ticks: Counter) -> Self {
         let latest = LatestCounts::default();
-        let mut registry = Registry::with_prefix("peer_ring");
+        let mut registry = Registry::with_prefix(PREFIX);
         registry.register_collector(Box::new(latest.clone()));
         let (unfinalized, help) =
             (Gauge::default(), "Whether the ring lacks this release's feature level");
@@ -64,7 +69,8 @@ impl NodeMetrics {
             registry.register(name, help, gauge.clone());
             gauge
         });
-        Self { registry: Mutex::new(registry), latest, unfinalized, suspect, lapsed, incidents }
+        let (registry, by_right) = (Mutex::new(registry), Mutex::default());
+        Self { registry, by_right, latest, unfinalized, suspect, lapsed, incidents }
     }
 
     pub(crate) fn note_incidents(&self, copies: Copies, is_held_back: bool, disk: Capacity) {
@@ -92,10 +98,25 @@ impl NodeMetrics {
         add(&mut lock(&self.registry));
     }
 
-    pub(crate) fn render(&self, stats: NodeStats) -> String {
+    pub(crate) fn register_by_right(&self, name: &str, mut add: impl FnMut(&mut Registry, bool)) {
+        let both = [false, true].map(|may_read| {
+            let mut registry = Registry::with_prefix(PREFIX);
+            add(&mut registry, may_read);
+            registry
+        });
+        lock(&self.by_right).push((name.to_owned(), both));
+    }
+
+    /// Without a `user`, nothing is withheld.
+    pub(crate) fn render(&self, stats: NodeStats, user: Option<&User>) -> String {
         *lock(&self.latest.0) = stats;
         let registry = lock(&self.registry);
         let mut text = String::new();
+        for (name, both) in lock(&self.by_right).iter() {
+            let may_read = user.is_none_or(|it| it.rights_in(name).contains(Rights::READ));
+            encode_registry(&mut text, &both[usize::from(may_read)])
+                .expect("a string takes everything");
+        }
         encode(&mut text, &registry).expect("a string takes everything");
         text
     }
@@ -286,7 +307,7 @@ mod tests {
     fn what_has_not_happened_yet_is_shown_and_a_histogram_ends_with_infinity() {
         let missing = (NodeName::new("n2").unwrap(), Lane::Foreground);
         let stats = NodeStats { missing_links: vec![missing], ..NodeStats::default() };
-        let page = NodeMetrics::new(Counter::default()).render(stats);
+        let page = NodeMetrics::new(Counter::default()).render(stats, None);
         for line in [
             r#"peer_ring_link_up{peer="n2",lane="foreground"} 0"#,
             r#"peer_ring_requests_failed_total{code="timed_out"} 0"#,
@@ -300,7 +321,7 @@ mod tests {
     fn the_time_that_requests_took_is_shown_in_seconds() {
         let mut stats = NodeStats::default();
         stats.shards.latency.add(std::time::Duration::from_millis(1_500));
-        let page = NodeMetrics::new(Counter::default()).render(stats);
+        let page = NodeMetrics::new(Counter::default()).render(stats, None);
         assert!(page.lines().any(|it| it == "peer_ring_request_seconds_sum 1.5"), "{page}");
     }
 }
