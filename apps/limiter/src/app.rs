@@ -83,6 +83,8 @@ pub struct Share {
 }
 
 /// How much of a share was used. It may be sent any number of times.
+///
+/// The serial zero names no share. Such a settlement is a notice, which an owner of 81d00dc ignores.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settlement {
     /// The share.
@@ -131,6 +133,16 @@ impl Action {
     #[must_use]
     pub fn hit(cost: u64) -> Self {
         Self::Hit { cost, want: 0, settled: Vec::new() }
+    }
+}
+
+impl Settlement {
+    /// The notice that costs are told after their requests were served. With it, a hit of no cost needs some room.
+    pub(crate) const COSTS_COME_LATE: Self = Self::undoing(Wall(0), 0);
+
+    /// The notice that a hit, which was admitted `at` a time, has served no request. It must be sent only once.
+    pub(crate) const fn undoing(at: Wall, cost: u64) -> Self {
+        Self { ticket: Ticket { at, serial: 0 }, used: cost }
     }
 }
 

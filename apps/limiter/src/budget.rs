@@ -3,6 +3,9 @@
 //! The bound on the error rests on one rule: the open shares add up to at most the limit's slack. A share
 //! is open until its node settles it. If that node is gone, it stays open for as long as its hits could
 //! count. So dead nodes use up the slack, and then the owners decide on every hit.
+//!
+//! A bucket reserves a leased share, and begins to regain it when it is settled. So it may lack both the shares that are open,
+//! and those that were open when it would have been full. Its leased shares therefore get half of the slack.
 
 use std::time::Duration;
 
@@ -17,6 +20,8 @@ use crate::meter::Meter;
 
 /// The most open shares, which bounds the size of a record.
 const SHARES_MAX: usize = 128;
+/// For at least so long after the notice that costs come late, refused ones count. It is stored for twice that.
+const LATE_FOR_MS: u64 = 15 * 60_000;
 
 /// It is stored, so its fields must stay as they are.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,6 +33,7 @@ pub struct Budget {
     shares: Vec<OpenShare>,
 }
 
+/// One with the serial zero has no amount, and marks that costs come late.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct OpenShare {
     ticket: Ticket,
@@ -49,18 +55,26 @@ impl Budget {
         }
         self.now = if planted!("budget-clock-goes-back") { wall.0 } else { self.now.max(wall.0) };
         let now = self.now;
-        self.meter.advance(limit, now);
+        let reserved = self.shares.iter().filter(|it| it.is_paid).map(|it| it.amount).sum();
+        self.meter.advance(limit, now, reserved);
         self.shares.retain(|share| share.until > now);
         let mut answer = Answer::default();
         let has_changed = match action {
             Action::Hit { cost, want, settled } => {
                 let has_settled = self.settle(limit, settled);
-                answer.decision = self.decide(limit, *cost);
-                if !answer.decision.is_over {
+                let needed = u64::from(settled.contains(&Settlement::COSTS_COME_LATE)).max(*cost);
+                answer.decision = self.decide(limit, needed);
+                let is_late = answer.decision.is_over && *cost > 0 && self.costs_come_late();
+                if is_late {
+                    self.charge_late(limit, *cost);
+                    // So no node repeats this refusal by itself.
+                    answer.decision.retry_after = None;
+                } else if !answer.decision.is_over {
                     self.admit(limit, *cost, &mut answer.decision);
                     answer.share = self.share(limit, *want);
                 }
-                has_settled || answer.share.is_some() || !answer.decision.is_over && *cost > 0
+                let is_counted = is_late || !answer.decision.is_over && *cost > 0;
+                has_settled || answer.share.is_some() || is_counted
             }
             Action::Peek { cost } => {
                 answer.decision = self.decide(limit, *cost);
@@ -111,12 +125,46 @@ impl Budget {
         self.meter.charge(limit, self.now, cost, decision.slot.map_or(0, |slot| slot.serial));
     }
 
+    fn costs_come_late(&self) -> bool {
+        self.shares.iter().any(|share| share.ticket.serial == 0)
+    }
+
+    /// Counts a cost for which there is no room, up to a debt of one burst.
+    fn charge_late(&mut self, limit: &Limit, cost: u64) {
+        let allowed = (2 * limit.burst).saturating_sub(self.meter.used(limit, self.now));
+        self.meter.charge(limit, self.now, cost.min(allowed), 0);
+    }
+
+    /// Takes a [notice](Settlement). Returns whether it has changed anything.
+    fn take_notice(&mut self, limit: &Limit, notice: &Settlement) -> bool {
+        if limit.algorithm == Algorithm::Concurrency {
+            return false;
+        }
+        if *notice != Settlement::COSTS_COME_LATE {
+            // A late cost is that of a request which was served.
+            let is_undone = !self.costs_come_late();
+            if is_undone {
+                self.meter.undo(limit, self.now, notice.used, notice.ticket.at.0);
+            }
+            return is_undone;
+        }
+        self.shares.retain(|it| it.ticket.serial > 0 || it.until >= self.now + LATE_FOR_MS);
+        let is_new = !self.costs_come_late();
+        if is_new {
+            let (ticket, until) = (notice.ticket, self.now + 2 * LATE_FOR_MS);
+            self.shares.push(OpenShare { ticket, amount: 0, is_paid: false, until });
+        }
+        is_new
+    }
+
     /// Opens a share of up to `want`. It leaves half of what is free to other nodes.
     fn share(&mut self, limit: &Limit, want: u64) -> Option<Share> {
         let open: u64 = self.shares.iter().map(|share| share.amount).sum();
         let open = if planted!("slack-for-each-share") { 0 } else { open };
-        let free = limit.slack.saturating_sub(open).min(self.meter.room(limit, self.now));
-        let (amount, is_paid) = (want.min(free.div_ceil(2)), limit.mode == Mode::Leased);
+        let is_paid = limit.mode == Mode::Leased;
+        let slack = if is_paid && self.meter.is_bucket() { limit.slack / 2 } else { limit.slack };
+        let free = slack.saturating_sub(open).min(self.meter.room(limit, self.now));
+        let amount = want.min(free.div_ceil(2));
         if amount == 0 || self.shares.len() >= SHARES_MAX {
             return None;
         }
@@ -134,24 +182,32 @@ impl Budget {
         Some(Share { ticket, amount, lasts: Duration::from_millis(end - self.now) })
     }
 
-    /// Closes those of the shares that are open. Returns whether there was one.
+    /// Closes those of the shares that are open, and takes the notices. Returns whether anything has changed.
     fn settle(&mut self, limit: &Limit, settled: &[Settlement]) -> bool {
-        let mut has_closed = false;
-        for Settlement { ticket, used } in settled {
+        let mut has_changed = false;
+        for settlement @ Settlement { ticket, used } in settled {
+            if ticket.serial == 0 {
+                has_changed |= self.take_notice(limit, settlement);
+                continue;
+            }
             let Some(place) = self.shares.iter().position(|it| it.ticket == *ticket) else {
                 continue;
             };
             let OpenShare { amount, is_paid, .. } = self.shares[place];
             planted!("share-returned-twice", _ = self.shares.remove(place), {});
+            let is_reserved =
+                planted!("share-returned-less-the-gain", self.meter.is_bucket(), false);
+            let unused = amount.saturating_sub(*used);
             match is_paid {
-                true => self.meter.undo(limit, self.now, amount.saturating_sub(*used), ticket.at.0),
+                true if is_reserved => self.meter.refund(limit, self.now, unused),
+                true => self.meter.undo(limit, self.now, unused, ticket.at.0),
                 false if planted!("count-is-not-merged") => {}
                 // The share may be from a larger limit.
                 false => self.meter.charge(limit, self.now, amount.min(*used).min(limit.burst), 0),
             }
-            has_closed = true;
+            has_changed = true;
         }
-        has_closed
+        has_changed
     }
 
     fn ticket(&mut self) -> Ticket {
@@ -194,6 +250,47 @@ mod tests {
         let Answer { decision, share } = key.hit(0, 1, 50);
         assert_eq!((decision.remaining, share.unwrap().amount), (89, 10));
         assert_eq!([0, 1].map(|at| key.settle(at, share.unwrap(), 4)), [95, 95]);
+    }
+
+    #[test]
+    fn a_bucket_reserves_a_leased_share_from_half_of_the_slack_and_gets_its_rest_back() {
+        for algorithm in ["gcra", "token-bucket"] {
+            let mut key = Key::new(&format!(
+                "limit=100 period=1s mode=leased slack=40 lease=10s algorithm={algorithm}"
+            ));
+            let share = key.hit(0, 1, 50).share.unwrap();
+            assert_eq!(share.amount, 10);
+            assert_eq!(key.hit(5_000, 50, 0).decision.remaining, 40, "{algorithm}");
+            assert_eq!(key.settle(5_000, share, 4), 46, "{algorithm}");
+        }
+    }
+
+    #[test]
+    fn once_costs_come_late_a_refused_one_counts_up_to_a_debt_of_one_burst() {
+        let mut key = Key::new("limit=100 period=100s algorithm=gcra");
+        let check = || Action::Hit { cost: 0, want: 0, settled: vec![Settlement::COSTS_COME_LATE] };
+        assert_eq!([90, 30].map(|cost| key.hit(0, cost, 0).decision.remaining), [10, 10]);
+        assert!(!key.apply(0, check()).decision.is_over);
+        assert!(!key.1.apply(&key.0, &check(), Wall(0)).1, "the notice is stored again");
+        assert_eq!(key.hit(0, 30, 0).decision.retry_after, None);
+        key.apply(0, Action::Settle(vec![Settlement::undoing(Wall(1_000_000), 90)]));
+        let wait = |key: &mut Key| key.apply(0, check()).decision.retry_after.unwrap().as_secs();
+        assert_eq!(wait(&mut key), 21);
+        key.hit(0, u64::MAX, 0);
+        assert_eq!(wait(&mut key), 101);
+        assert!(!key.hit(0, 0, 0).decision.is_over, "an ordinary hit of no cost needs room");
+        assert_eq!(key.hit(2 * LATE_FOR_MS, 101, 0).decision.remaining, 100);
+    }
+
+    #[test]
+    fn an_undone_hit_frees_nothing_in_a_later_window() {
+        let mut key = Key::new("limit=10 period=1s");
+        let undo = |key: &mut Key, now, hit: Answer| {
+            let notice = Settlement::undoing(hit.decision.at, 3);
+            key.apply(now, Action::Settle(vec![notice])).decision.remaining
+        };
+        let [earlier, later] = [999, 1_000].map(|at| key.hit(at, 3, 0));
+        assert_eq!([undo(&mut key, 1_001, earlier), undo(&mut key, 1_001, later)], [7, 10]);
     }
 
     #[test]
@@ -251,7 +348,7 @@ mod tests {
     fn a_late_settlement_under_a_lower_limit_forgets_nothing() {
         for algorithm in ["gcra", "token-bucket"] {
             let limit = |count| {
-                parse(&format!("limit={count} period=1h mode=leased algorithm={algorithm}"))
+                parse(&format!("limit={count} period=1h mode=leased slack=2 algorithm={algorithm}"))
                     .unwrap()
             };
             let mut key = Key(limit(10), Budget::new(&limit(10)));

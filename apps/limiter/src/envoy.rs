@@ -1,9 +1,11 @@
 //! The front for Envoy: its rate limit service, version 3.
 //!
-//! Each descriptor of a request is a hit of its own, and counts even if another is refused.
+//! Each descriptor of a request is a hit. A request that is refused costs nothing, unless its domain is `independent`.
 
 #[doc(hidden)]
 pub mod messages;
+
+use std::sync::Arc;
 
 use peer_ring::Failure;
 use tonic::codegen::BoxFuture;
@@ -18,7 +20,7 @@ use self::messages::{
 };
 use crate::decision::Decision;
 use crate::limit::Limit;
-use crate::limiter::{Limiter, Target};
+use crate::limiter::{Limiter, Requests, Target};
 use crate::period::{Period, Unit};
 use crate::rules;
 
@@ -27,16 +29,17 @@ const REQUEST_BYTES_MAX: usize = 64 * 1024;
 /// The service. It checks no rights.
 #[must_use]
 pub fn routes(limiter: Limiter) -> Routes {
+    let service = Service(Arc::new(Requests::new(limiter)));
     let serve = |request: axum::extract::Request| async move {
         let mut grpc =
             Grpc::new(ProstCodec::default()).max_decoding_message_size(REQUEST_BYTES_MAX);
-        grpc.unary(Service(limiter), request).await
+        grpc.unary(service, request).await
     };
     Routes::default().into_axum_router().route(PATH, axum::routing::any(serve)).into()
 }
 
 #[derive(Clone)]
-struct Service(Limiter);
+struct Service(Arc<Requests>);
 
 impl UnaryService<RateLimitRequest> for Service {
     type Response = RateLimitResponse;
@@ -58,6 +61,7 @@ impl Service {
         if domain.is_empty() || descriptors.is_empty() {
             return Err(Status::invalid_argument("give a domain and at least one descriptor"));
         }
+        let limiter = self.0.limiter();
         let targets = descriptors.iter().map(|descriptor| self.target(&domain, descriptor));
         let targets: Vec<_> = targets.collect::<Result<_, _>>()?;
         let unlimited = DescriptorStatus { code: Code::Ok.into(), ..DescriptorStatus::default() };
@@ -67,7 +71,7 @@ impl Service {
             let cost = descriptor.hits_addend.unwrap_or(hits_addend.max(1).into());
             match target {
                 Some(target) if descriptor.is_negative_hits => {
-                    statuses[place] = status(&target, self.0.refund(&target, cost).await)?;
+                    statuses[place] = status(&target, limiter.refund(&target, cost).await)?;
                 }
                 Some(target) => {
                     hits.push((target, cost));
@@ -76,10 +80,14 @@ impl Service {
                 None => {}
             }
         }
-        for ((place, (target, _)), decided) in
-            places.into_iter().zip(&hits).zip(self.0.hit_all(&hits).await)
-        {
-            statuses[place] = status(target, decided)?;
+        let decided = match limiter.rules().is_independent(&domain) {
+            true => limiter.hit_all(&hits).await.into_iter().map(Some).collect(),
+            false => self.0.decide(&hits).await,
+        };
+        for ((place, (target, _)), decided) in places.into_iter().zip(&hits).zip(decided) {
+            if let Some(decided) = decided {
+                statuses[place] = status(target, decided)?;
+            }
         }
         let is_over = statuses.iter().any(|status| status.code() == Code::OverLimit);
         let overall_code = if is_over { Code::OverLimit } else { Code::Ok }.into();
@@ -95,8 +103,8 @@ impl Service {
         let pairs =
             descriptor.entries.iter().map(|entry| (entry.key.as_str(), entry.value.as_str()));
         let Some(own) = descriptor.limit else {
-            return match self.0.target(domain, pairs) {
-                None if !self.0.rules().has_domain(domain) => {
+            return match self.0.limiter().target(domain, pairs) {
+                None if !self.0.limiter().rules().has_domain(domain) => {
                     Err(Status::not_found("the rules have no such domain"))
                 }
                 target => Ok(target),

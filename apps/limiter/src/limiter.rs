@@ -1,5 +1,8 @@
 //! The limiter on a node: it performs what holders and budgets decide.
 
+#[cfg(feature = "envoy")]
+mod request;
+
 use std::collections::HashMap;
 use std::fmt;
 use std::hash::{BuildHasher, RandomState};
@@ -9,18 +12,20 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use peer_ring::security::{FileError, Watched};
-use peer_ring::{Failure, Handle};
+use peer_ring::{App, Failure, Handle};
 use peer_ring_core::actor::Instant;
 use peer_ring_core::failure::SizeOf;
 use smallvec::SmallVec;
 use tokio::sync::watch;
 
-use crate::app::{Action, Answer, Budgets, Command, name_of};
+use crate::app::{Action, Answer, Budgets, Command, Settlement, name_of};
 use crate::decision::{Decision, Ticket};
 use crate::holder::{Errand, Holder, Turn};
 use crate::limit::{Limit, Mode};
 use crate::metrics::{CountedRules, Counts, Metrics};
 use crate::rules::Rules;
+#[cfg(feature = "envoy")]
+pub(crate) use request::Requests;
 
 /// The longest key, in bytes. A descriptor's keys and values count together.
 pub const KEY_BYTES_MAX: usize = 1_024;
@@ -121,9 +126,9 @@ impl Limiter {
         let (added, additions) = watch::channel(());
         let shared = Arc::new(Shared { node, rules, unnamed, stripes, hasher, added, started });
         let weak = Arc::downgrade(&shared);
-        shared
-            .node
-            .register(|registry| registry.register_collector(Box::new(Metrics(weak.clone()))));
+        shared.node.register_by_right(Budgets::NAME, |registry, shows_values| {
+            registry.register_collector(Box::new(Metrics { shared: weak.clone(), shows_values }));
+        });
         shared.node.spawn(move || tick(weak, additions));
         Self(shared)
     }
@@ -162,12 +167,23 @@ impl Limiter {
     /// Decides on many hits together, each with its cost. Those on one budget keep their order, and share
     /// one command.
     pub async fn hit_all(&self, hits: &[(Target, u64)]) -> Vec<Result<Decision, Failure>> {
+        self.hit_each(hits, false).await
+    }
+
+    /// The same. If `costs_come_late`, a hit of no cost asks the owners whether anything is left.
+    async fn hit_each(
+        &self,
+        hits: &[(Target, u64)],
+        costs_come_late: bool,
+    ) -> Vec<Result<Decision, Failure>> {
         // Every place is overwritten.
         let mut decided = vec![Ok(Decision::default()); hits.len()];
         let mut commands: Vec<(Command, Waiting)> = Vec::new();
         let mut places = HashMap::new();
         for (at, (target, cost)) in hits.iter().enumerate() {
-            let errand = match self.0.begin(target, *cost) {
+            let is_check = costs_come_late && *cost == 0 && target.check().is_ok();
+            let begun = if is_check { Begun::Asks(None) } else { self.0.begin(target, *cost) };
+            let errand = match begun {
                 Begun::Asks(errand) => errand,
                 Begun::Ended(ended) => {
                     decided[at] = ended;
@@ -184,7 +200,13 @@ impl Limiter {
                 commands.len() - 1
             });
             let (command, waiting) = &mut commands[place];
-            command.actions.push((target.limit.clone(), action_of(errand.as_ref(), *cost)));
+            let action = match is_check {
+                true => {
+                    Action::Hit { cost: 0, want: 0, settled: vec![Settlement::COSTS_COME_LATE] }
+                }
+                false => action_of(errand.as_ref(), *cost),
+            };
+            command.actions.push((target.limit.clone(), action));
             waiting.push((at, errand));
         }
         self.0

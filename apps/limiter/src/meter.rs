@@ -67,8 +67,14 @@ impl Meter {
         }
     }
 
-    /// Forgets what no longer counts at `now`.
-    pub fn advance(&mut self, limit: &Limit, now: u64) {
+    /// Whether it regains its room at a rate, and no more once it is full.
+    pub fn is_bucket(&self) -> bool {
+        matches!(self, Self::Cells { .. } | Self::Tokens { .. })
+    }
+
+    /// Forgets what no longer counts at `now`. A bucket does not regain what is `reserved`, so all of that can be refunded.
+    pub fn advance(&mut self, limit: &Limit, now: u64, reserved: u64) {
+        let reserved = planted!("reserved-share-drains", reserved.min(limit.burst), 0);
         match self {
             Self::Window { start, end, used } => {
                 if !(*start..*end).contains(&now) {
@@ -90,7 +96,7 @@ impl Meter {
             Self::Cells { drained_at, .. } => *drained_at = fine(now).max(*drained_at),
             Self::Tokens { filled_at, used, count } => {
                 let fills = now.saturating_sub(*filled_at) / limit.period_ms();
-                *used = used.saturating_sub(fills.saturating_mul(*count));
+                *used = used.saturating_sub(fills.saturating_mul(*count)).max(reserved);
                 // The first hit on a full bucket begins a period.
                 *filled_at = if *used == 0 { now } else { *filled_at + fills * limit.period_ms() };
             }
@@ -98,6 +104,12 @@ impl Meter {
         if matches!(self, Self::Cells { count, .. } | Self::Tokens { count, .. } if *count < limit.count)
         {
             self.adopt(limit, now);
+        }
+        if let Self::Cells { drained_at, count } = self
+            && reserved > 0
+        {
+            let floor = fine(now) + interval(limit, *count) * u128::from(reserved);
+            *drained_at = floor.max(*drained_at);
         }
     }
 
@@ -118,7 +130,12 @@ impl Meter {
 
     /// The highest cost that the limit admits now.
     pub fn room(&self, limit: &Limit, now: u64) -> u64 {
-        let used = match self {
+        limit.burst.saturating_sub(self.used(limit, now))
+    }
+
+    /// What counts now. It may be more than the burst.
+    pub fn used(&self, limit: &Limit, now: u64) -> u64 {
+        match self {
             Self::Window { used, .. } | Self::Tokens { used, .. } => *used,
             Self::Log(log) => log.iter().map(|hit| hit.cost).sum(),
             Self::Weighted { start, before, used } => {
@@ -129,8 +146,7 @@ impl Meter {
             Self::Cells { drained_at, count } => {
                 whole((drained_at - fine(now)).div_ceil(interval(limit, *count)))
             }
-        };
-        limit.burst.saturating_sub(used)
+        }
     }
 
     /// Counts `cost`, even if there is no room for it. A slot has a `serial` above zero.
@@ -190,9 +206,10 @@ impl Meter {
                 log.iter_mut().filter(|hit| hit.at == at).for_each(|hit| less(&mut hit.cost));
                 log.retain(|hit| hit.cost > 0);
             }
-            Self::Cells { count, .. } => {
-                let gained = whole(fine(now.saturating_sub(at)).div_ceil(interval(limit, *count)));
-                self.refund(limit, now, cost.saturating_sub(gained));
+            Self::Cells { drained_at, count } => {
+                let charged = interval(limit, *count).saturating_mul(cost.into());
+                let left = charged.saturating_sub(fine(now.saturating_sub(at)));
+                *drained_at = drained_at.saturating_sub(left).max(fine(now));
             }
             Self::Tokens { filled_at, count, .. } => {
                 let gained =

@@ -1,13 +1,13 @@
 //! The rules and the decisions, as metrics.
 
 use std::collections::BTreeMap;
-use std::fmt::{self, Write};
+use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
 use peer_ring::Failure;
 use prometheus_client::collector::Collector;
-use prometheus_client::encoding::{DescriptorEncoder, EncodeLabelValue, LabelValueEncoder};
+use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::metrics::MetricType;
 
 use crate::decision::Decision;
@@ -52,32 +52,26 @@ impl CountedRules {
 }
 
 #[derive(Debug)]
-pub(crate) struct Metrics(pub Weak<Shared>);
+pub(crate) struct Metrics {
+    pub shared: Weak<Shared>,
+    /// Whether the names of rules have their values.
+    pub shows_values: bool,
+}
 
 type Setting = fn(&Limit) -> u64;
 
-/// A label's value, which is escaped.
-struct Label<'a>(&'a str);
-
-impl EncodeLabelValue for Label<'_> {
-    fn encode(&self, encoder: &mut LabelValueEncoder<'_>) -> fmt::Result {
-        encoder.write_str(&self.0.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n"))
-    }
-}
-
 impl Collector for Metrics {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let Some(shared) = self.0.upgrade() else { return Ok(()) };
+        let Some(shared) = self.shared.upgrade() else { return Ok(()) };
         let CountedRules { rules, counts } = &*shared.rules.current();
         let help = "Hits, by rule, by who decided, and by outcome.";
         let mut hits =
             encoder.encode_descriptor("limiter_hits", help, None, MetricType::Counter)?;
-        let named = rules.all().iter().map(|rule| rule.name.as_str()).zip(counts);
+        let named = rules.names(self.shows_values).zip(counts);
         for (rule, counts) in [("", &shared.unnamed)].into_iter().chain(named) {
             for (by, counts) in DECIDERS.into_iter().zip(&counts.0) {
                 for (outcome, count) in OUTCOMES.into_iter().zip(counts) {
-                    let labels =
-                        [("rule", Label(rule)), ("by", Label(by)), ("outcome", Label(outcome))];
+                    let labels = [("rule", rule), ("by", by), ("outcome", outcome)];
                     hits.encode_family(&labels)?.encode_counter::<[(&str, &str); 0], _, u64>(
                         &count.load(Ordering::Relaxed),
                         None,
@@ -100,9 +94,9 @@ impl Collector for Metrics {
         ];
         for (name, help, value) in of_rules {
             let mut gauge = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
-            for rule in rules.all() {
+            for (name, rule) in rules.names(self.shows_values).zip(rules.all()) {
                 gauge
-                    .encode_family(&[("rule", Label(&rule.name))])?
+                    .encode_family(&[("rule", name)])?
                     .encode_gauge(&(value(&rule.limit) as i64))?;
             }
         }

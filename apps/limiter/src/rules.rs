@@ -15,7 +15,7 @@
 //! A **descriptor** is a list of keys with values. Each pair chooses one entry a level deeper: the one
 //! with that value, else the longest prefix, else the one without a value. The last one has the limit.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Deserializer};
 
@@ -25,7 +25,11 @@ use crate::limit::{Limit, LimitBuilder};
 #[derive(Clone, Debug, Default)]
 pub struct Rules {
     domains: BTreeMap<String, Level>,
+    /// The domains in which each descriptor of Envoy's is an ordinary hit.
+    independent: BTreeSet<String>,
     rules: Vec<Rule>,
+    /// For each rule, a name that shows no value of the file.
+    discreet_names: Vec<String>,
 }
 
 /// A limit with a name.
@@ -59,6 +63,8 @@ struct Entry {
 #[serde(deny_unknown_fields)]
 struct WrittenDomain {
     domain: String,
+    #[serde(default)]
+    independent: bool,
     descriptors: Option<Vec<WrittenEntry>>,
 }
 
@@ -98,7 +104,7 @@ impl Rules {
             return Err("it has no domain".to_owned());
         }
         let mut rules = Self::default();
-        for WrittenDomain { domain, descriptors } in written {
+        for WrittenDomain { domain, independent, descriptors } in written {
             if domain.is_empty() || rules.has_domain(&domain) {
                 return Err(format!("the domain {domain:?} is empty, or is given twice"));
             }
@@ -106,7 +112,8 @@ impl Rules {
             if descriptors.is_empty() {
                 return Err(format!("{domain} has no descriptors"));
             }
-            let level = rules.level(&domain, descriptors)?;
+            let level = rules.level((&domain, &domain), descriptors)?;
+            rules.independent.extend(independent.then(|| domain.clone()));
             rules.domains.insert(domain, level);
         }
         Ok(rules)
@@ -122,6 +129,17 @@ impl Rules {
     #[must_use]
     pub fn has_domain(&self, domain: &str) -> bool {
         self.domains.contains_key(domain)
+    }
+
+    #[cfg(feature = "envoy")]
+    pub(crate) fn is_independent(&self, domain: &str) -> bool {
+        self.independent.contains(domain)
+    }
+
+    /// The names of all rules. A value may be a secret, so a user without the right to read rules is shown none.
+    pub(crate) fn names(&self, shows_values: bool) -> impl Iterator<Item = &str> {
+        let both = self.rules.iter().zip(&self.discreet_names);
+        both.map(move |(rule, discreet)| if shows_values { &*rule.name } else { discreet })
     }
 
     /// The index in [`Rules::all`] of a descriptor's rule, and the key of its budget.
@@ -144,7 +162,12 @@ impl Rules {
         Some((rule?, budget))
     }
 
-    fn level(&mut self, above: &str, written: Vec<WrittenEntry>) -> Result<Level, String> {
+    /// `above` is the path to these entries, and `keys` the same without its values.
+    fn level(
+        &mut self,
+        (above, keys): (&str, &str),
+        written: Vec<WrittenEntry>,
+    ) -> Result<Level, String> {
         let mut level = Level::new();
         for WrittenEntry { key, value, rate_limit, shadow_mode, share_threshold, descriptors } in
             written
@@ -154,13 +177,15 @@ impl Rules {
             } else {
                 format!("{above}.{key}_{value}")
             };
-            let rule =
-                rate_limit.map(|settings| self.add(&path, settings, shadow_mode)).transpose();
+            let keys = format!("{keys}.{key}");
+            let rule = rate_limit
+                .map(|settings| self.add((&path, &keys), settings, shadow_mode))
+                .transpose();
             let rule = rule.map_err(|problem| format!("{path}: {problem}"))?.flatten();
             let entry = Entry {
                 rule,
                 is_shared: share_threshold,
-                below: self.level(&path, descriptors.unwrap_or_default())?,
+                below: self.level((&path, &keys), descriptors.unwrap_or_default())?,
             };
             let choice = level.entry(key).or_default();
             let replaced = match value.strip_suffix('*') {
@@ -179,11 +204,13 @@ impl Rules {
 
     fn add(
         &mut self,
-        path: &str,
+        (path, keys): (&str, &str),
         mut settings: BTreeMap<String, String>,
         is_shadow: bool,
     ) -> Result<Option<usize>, String> {
-        let name = settings.remove("name").unwrap_or_else(|| path.to_owned());
+        let given = settings.remove("name");
+        let has_values = given.is_none() && path != keys;
+        let name = given.unwrap_or_else(|| path.to_owned());
         match settings.remove("unlimited").as_deref() {
             Some("true") if settings.is_empty() => return Ok(None),
             None | Some("false") => {}
@@ -194,6 +221,12 @@ impl Rules {
         }
         let settings = settings.iter().map(|(name, text)| (name.as_str(), text.as_str()));
         let limit = LimitBuilder::parse(settings.chain(is_shadow.then_some(("shadow", "true"))));
+        let number = self.rules.len() + 1;
+        self.discreet_names.push(if has_values {
+            format!("{keys}#{number}")
+        } else {
+            name.clone()
+        });
         self.rules.push(Rule { name, limit: limit.map_err(|it| it.to_string())? });
         Ok(Some(self.rules.len() - 1))
     }
@@ -258,6 +291,16 @@ descriptors: [{key: to}]
                 .all(|it| rule(it).is_none())
         );
         assert!(rules.has_domain("mail") && !rules.has_domain("post"));
+    }
+
+    #[test]
+    fn a_discreet_name_has_the_rule_s_number_in_place_of_values() {
+        let rules = Rules::parse(FILE).unwrap();
+        assert_eq!(
+            Vec::from_iter(rules.names(false)),
+            ["shop.user", "shop.user.path#2", "longer", "shop.user.path#4", "shop.user.path#5"]
+        );
+        assert!(rules.names(true).eq(rules.all().iter().map(|it| &*it.name)));
     }
 
     #[test]

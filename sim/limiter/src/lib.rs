@@ -26,6 +26,8 @@ use peer_ring_sim_core::world::{NodeIndex, World};
 pub const BUGS: &[(&str, &[&str])] = &[
     ("share-returned-twice", &[claims::OVERSHOOT]),
     ("share-returned-as-a-refund", &[claims::OVERSHOOT]),
+    ("share-returned-less-the-gain", &[claims::UNDERSHOOT]),
+    ("reserved-share-drains", &[claims::OVERSHOOT]),
     ("share-used-after-its-return", &[claims::OVERSHOOT]),
     ("share-never-ends", &[claims::SHARE_ENDS]),
     ("share-timed-from-its-arrival", &[claims::SHARE_ENDS]),

@@ -23,6 +23,16 @@ descriptors:
   - key: user
     rate_limit: {limit: 3, period: hour, algorithm: sliding-window}
   - {key: path, rate_limit: {limit: 100, period: 50y, mode: global}, shadow_mode: true}
+  - {key: site, rate_limit: {limit: 40, period: 50y}}
+  - {key: tokens, rate_limit: {limit: 100, period: 50y}}
+  - {key: leased, rate_limit: {limit: 100, period: 50y, algorithm: gcra, mode: leased}}
+  - {key: api, value: 'se\"cret', rate_limit: {limit: 1, period: 1s}}
+---
+domain: old
+independent: true
+descriptors:
+  - {key: user, rate_limit: {limit: 3, period: 50y}}
+  - {key: site, rate_limit: {limit: 40, period: 50y}}
 ";
 
 /// One node with the [`RULES`], its port for gRPC, and the folder of its files.
@@ -322,7 +332,7 @@ async fn envoy_is_told_of_each_descriptor() {
     let (fine, over, all) =
         (Code::Ok, Code::OverLimit, [("other", "x"), ("user", "ann"), ("user", "bob")]);
     assert_eq!(ask(request(&all[1..2], 0)).await, Ok((fine, vec![(fine, 2)])));
-    assert_eq!(ask(request(&all, 3)).await, Ok((over, vec![(fine, 0), (over, 2), (fine, 0)])));
+    assert_eq!(ask(request(&all, 3)).await, Ok((over, vec![(fine, 0), (over, 2), (fine, 3)])));
     assert_eq!(ask(request(&[("path", "/")], 101)).await, Ok((fine, vec![(fine, 100)])));
     assert_eq!(json(cluster.client(0).get("/v1/limiter/rules/shop/user/ann"))["remaining"], 2);
 
@@ -340,6 +350,50 @@ async fn envoy_is_told_of_each_descriptor() {
     node.signal("TERM");
     let ended = tokio::task::spawn_blocking(|| node.ended(Duration::from_secs(4)).0);
     assert_eq!(ended.await.unwrap(), Some(0), "an open connection does not hold it up");
+}
+
+/// Whether Envoy is told to serve a request whose descriptors all have `cost`.
+async fn serves(channel: &Channel, domain: &str, descriptors: &[(&str, &str)], cost: u64) -> bool {
+    let mut request = RateLimitRequest { domain: domain.into(), ..request(descriptors, 0) };
+    request.descriptors.iter_mut().for_each(|it| it.hits_addend = Some(cost));
+    let response = should_rate_limit(channel, tonic::Request::new(request)).await;
+    response.unwrap().overall_code() == Code::Ok
+}
+
+#[tokio::test]
+async fn a_refused_request_of_envoy_costs_nothing_unless_its_domain_is_independent() {
+    let (cluster, port, _folder) = with_rules(|_| String::new());
+    let channel = channel(port);
+    for (domain, left) in [("shop", 37), ("old", 20)] {
+        for turn in 0..20 {
+            let is_served = serves(&channel, domain, &[("site", "s"), ("user", "ann")], 1).await;
+            assert_eq!(is_served, turn < 3);
+        }
+        let site = json(cluster.client(0).get(&format!("/v1/limiter/rules/{domain}/site/s")));
+        assert_eq!(site["remaining"], left);
+    }
+    let hits = r#"peer_ring_limiter_hits_total{rule="shop.site",by="owners",outcome="admitted"}"#;
+    assert_eq!(cluster.metric(0, hits), Some(4), "only the first refused request reaches the site");
+    assert!(serves(&channel, "old", &[("user", "ann")], 0).await);
+}
+
+#[tokio::test]
+async fn a_cost_that_envoy_reports_after_the_response_counts_in_every_budget() {
+    let (cluster, port, _folder) = with_rules(|_| String::new());
+    let channel = channel(port);
+    for key in ["tokens", "leased"] {
+        let (both, mut served) = ([(key, "ann"), ("tokens", &format!("all {key}"))], 0);
+        // Another client of hers, so that her budget ends first.
+        assert!(serves(&channel, "shop", &both[..1], 50).await);
+        for _ in 0..10 {
+            if serves(&channel, "shop", &both, 0).await {
+                served += 1;
+                serves(&channel, "shop", &both, 30).await;
+            }
+        }
+        let all = cluster.client(0).get(&format!("/v1/limiter/rules/shop/tokens/all%20{key}"));
+        assert_eq!((served, &json(all)["remaining"]), (2, &40.into()), "{key}");
+    }
 }
 
 #[tokio::test]
@@ -374,6 +428,16 @@ async fn every_front_asks_for_rights_in_the_limiter() {
             .metadata_mut()
             .insert("authorization", format!("Bearer {password}").parse().unwrap());
         assert_eq!(should_rate_limit(&channel, request).await.err(), code);
+    }
+
+    for (password, label) in passwords.iter().zip([r#""shop.api#6""#, r#""shop.api_se\"cret""#]) {
+        let mut http = cluster.client(0).with_header(&format!("authorization: Bearer {password}"));
+        let metrics = http.get("/metrics").unwrap().body;
+        assert!(
+            metrics.contains(&format!("peer_ring_limiter_limit{{rule={label}}} 1")),
+            "{metrics}"
+        );
+        assert_eq!(metrics.contains("cret"), label.contains("cret"));
     }
 
     let get = tonic::codegen::http::Request::get(PATH);

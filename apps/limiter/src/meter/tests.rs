@@ -102,7 +102,7 @@ proptest! {
         for (pause, twelfths, kind) in steps {
             (0..pause).for_each(|_| model.pass());
             let (now, cost) = (model.now, (limit.burst * twelfths).div_ceil(12));
-            meter.advance(&limit, now);
+            meter.advance(&limit, now, 0);
             let room = meter.room(&limit, now);
             prop_assert!(model.admits(room) && !model.admits(room + 1), "the room is not {room}");
             prop_assert_eq!(meter.wait_for(&limit, now, cost), model.wait_for(cost));
@@ -125,7 +125,7 @@ proptest! {
         let (share, mut now) = ((limit.burst * share).div_ceil(12), at);
         // A bucket's periods begin with its first hit, so both get one.
         for meter in [&mut with, &mut without] {
-            meter.advance(&limit, at);
+            meter.advance(&limit, at, 0);
             meter.charge(&limit, at, 1, 0);
         }
         let share = share.min(with.room(&limit, at));
@@ -134,10 +134,9 @@ proptest! {
             let mut undone = with.clone();
             undone.undo(&limit, now, share, at);
             let (undone, ideal) = (undone.room(&limit, now), without.room(&limit, now));
-            let is_bucket = matches!(with, Meter::Cells { .. } | Meter::Tokens { .. });
-            prop_assert!(undone == ideal || is_bucket && now > at && undone < ideal, "{undone}, not {ideal}");
+            prop_assert!(undone == ideal || with.is_bucket() && now > at && undone < ideal, "{undone}, not {ideal}");
             now += pause / 4;
-            [&mut with, &mut without].into_iter().for_each(|meter| meter.advance(&limit, now));
+            [&mut with, &mut without].into_iter().for_each(|meter| meter.advance(&limit, now, 0));
             if matches!(without, Meter::Tokens { used: 0, .. }) {
                 break;
             }
@@ -156,7 +155,7 @@ fn the_largest_settings_do_not_overflow() {
                 Limit::of(count, Period::Millis(period)).algorithm(algorithm.parse().unwrap());
             let (limit, now) = (limit.build().unwrap(), 1_800_000_000_000);
             let mut meter = Meter::new(&limit);
-            meter.advance(&limit, now);
+            meter.advance(&limit, now, 0);
             assert_eq!(meter.room(&limit, now), count);
             meter.charge(&limit, now, count, 0);
             assert_eq!(meter.room(&limit, now), 0);
