@@ -275,8 +275,8 @@ impl StatusRow {
         }
         if self.has_invalid_files {
             lines.push(format!(
-                "invalid file: {address} cannot reload its certificates or users, and would not \
-                 start again; its log says why"
+                "invalid file: {address} cannot reload its certificates or users, and may not \
+                 work after a restart; its log says why"
             ));
         }
         lines

@@ -3,7 +3,7 @@
 //! A thread compares the contents, so it notices every way to replace a file: a write, a rename, or
 //! the symbolic link that Kubernetes swaps. A change is applied once the files have stayed the same
 //! for one interval. That skips a half-written file, and a new certificate beside its old key. An
-//! invalid change is logged, and the earlier value stays.
+//! invalid change is logged, and the earlier value stays. It is tried again, since a certificate may become valid.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -15,6 +15,8 @@ use thiserror::Error;
 use tokio::sync::watch;
 
 const POLL_EVERY: Duration = Duration::from_millis(500);
+/// Invalid files are parsed again at every so many polls.
+const RETRY_POLLS: u64 = 10;
 const FILE_BYTES_MAX: u64 = 16 * 1024 * 1024;
 
 /// The latest valid value of some files. The files are watched until the last clone is dropped.
@@ -75,10 +77,12 @@ impl<T: Send + Sync + 'static> Watched<T> {
         let no_thread = first[0].wrong("cannot start a thread to watch it");
         let follow = move || {
             let (mut applied, mut seen) = (Ok(first.clone()), Ok(first));
-            while !sender.is_closed() {
+            for poll in (1_u64..).take_while(|_| !sender.is_closed()) {
                 thread::sleep(POLL_EVERY);
                 let before = std::mem::replace(&mut seen, read_all(&paths));
-                if seen != before || seen == applied {
+                let is_new = seen != applied;
+                let is_retry = is_stale.load(Ordering::Relaxed) && poll.is_multiple_of(RETRY_POLLS);
+                if seen != before || !(is_new || is_retry) {
                     continue;
                 }
                 applied = before;
@@ -89,6 +93,7 @@ impl<T: Send + Sync + 'static> Watched<T> {
                         sender.send_replace(Arc::new(value));
                         tracing::info!(file = %paths[0].display(), "reloaded {what}");
                     }
+                    Err(_) if !is_new => {}
                     Err(error) => tracing::error!(%error, "cannot reload {what}: nothing changes"),
                 }
             }
@@ -107,6 +112,16 @@ impl<T: Send + Sync + 'static> Watched<T> {
     #[must_use]
     pub fn is_stale(&self) -> bool {
         self.is_stale.load(Ordering::Relaxed)
+    }
+
+    /// Waits until [`Watched::changed`] has a value.
+    pub fn change(&self) -> impl Future<Output = ()> + Send + use<T> {
+        let mut value = self.value.clone();
+        async move {
+            if value.changed().await.is_err() {
+                std::future::pending().await
+            }
+        }
     }
 
     /// The latest value, unless this method has returned it before. It takes no lock if not.

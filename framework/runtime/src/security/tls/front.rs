@@ -53,7 +53,7 @@ impl FrontTls {
         let mut expiry = Expiry::default();
         let load = move |[certificate, key]: &[FileContents; 2]| {
             let own = certified_key(certificate, key)?;
-            let expires_s = expiry.replace(certificate, &own.cert, &[])?;
+            let expires_s = expiry.replace((certificate, &own.cert), &[], None)?;
             let server = ServerConfig::builder_with_provider(PROVIDER.clone())
                 .with_safe_default_protocol_versions()
                 .expect("ring has them")

@@ -64,8 +64,8 @@ impl PeerTls {
     /// Reads the files, now and after each change. `authority` has one or more certificates.
     ///
     /// # Errors
-    /// A file is unreadable or invalid. A certificate that peers will reject is no error: see
-    /// [`PeerTls::flaw`].
+    /// A file is unreadable or invalid. A certificate that peers will reject is no error, but replaces none
+    /// that works: see [`PeerTls::flaw`].
     pub fn watch(
         own: &CertificateFiles,
         authority: &Path,
@@ -162,10 +162,11 @@ impl PeerConfigs {
         let (own, roots) = (certified_key(certificate, key)?, authorities(authority)?);
         let chains = WebPkiClientVerifier::builder_with_provider(roots.clone(), PROVIDER.clone());
         let chains = chains.build().map_err(|error| authority.wrong(error))?;
-        let expires_s = expiry.replace(certificate, &own.cert, &certificates(authority)?)?;
         let verifier = Arc::new(MemberVerifier { chains, name: name.clone() });
         let checked = verifier.verify_client_cert(&own.cert[0], &own.cert[1..], UnixTime::now());
         let flaw = checked.err().map(|error| TlsProblem::from(&error).to_string());
+        let expires_s =
+            expiry.replace((certificate, &own.cert), &certificates(authority)?, flaw.as_deref())?;
         if let Some(why) = &flaw {
             tracing::warn!(%why, "peers will refuse this node");
         }

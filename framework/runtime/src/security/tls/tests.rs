@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::PathBuf;
+use std::time::{Duration, SystemTime};
 
 use peer_ring_testkit::{PATIENCE, until};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
@@ -93,6 +94,37 @@ fn an_expired_certificate_replaces_no_valid_one() {
     until("both have the next", PATIENCE, || {
         [peers.expires_s(), front.expires_s()] == [begin_of(2300); 2]
     });
+}
+
+#[test]
+fn nor_does_a_stranger_s_or_one_that_is_not_valid_yet_until_it_is() {
+    let (files, root) = (Files::new(), authority(2400, None));
+    files.write("chain", &files.issue(2200, &root));
+    files.write("authorities", &root.pem());
+    let (peers, front) = files.watch();
+    files.write("chain", &files.issue(2250, &authority(2350, None)));
+    until("both have seen it", PATIENCE, || {
+        peers.is_stale() && front.expires_s() == begin_of(2250)
+    });
+    assert_eq!((peers.flaw(), peers.expires_s()), (None, begin_of(2200)));
+
+    let mut params = CertificateParams::new([PeerTls::name_of("test")]).unwrap();
+    let begin = SystemTime::now() + Duration::from_secs(4);
+    (params.not_before, params.not_after) = (begin.into(), rcgen::date_time_ymd(2300, 1, 1));
+    files.write("chain", &params.signed_by(&files.key, &root).unwrap().pem());
+    for expires_s in [&|| front.expires_s(), &|| peers.expires_s()] as [&dyn Fn() -> u64; 2] {
+        until("it is taken", PATIENCE, || expires_s() == begin_of(2300));
+        assert!(SystemTime::now() + Duration::from_secs(1) >= begin);
+    }
+}
+
+#[test]
+fn a_certificate_that_the_chain_does_not_need_does_not_count() {
+    let (files, root) = (Files::new(), authority(2400, None));
+    files.write("chain", &(files.issue(2200, &root) + &authority(2000, None).pem()));
+    files.write("authorities", &root.pem());
+    let (peers, front) = files.watch();
+    assert_eq!([peers.expires_s(), front.expires_s()], [begin_of(2200); 2]);
 }
 
 #[test]
