@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures::future::BoxFuture;
 use peer_ring::security::{DEFAULT_USER, Login, Rights, Users, Watched, audit};
 
 use super::clients::RegisteredClient;
@@ -43,6 +44,11 @@ impl Access {
     #[inline]
     pub(super) fn changed_users(&mut self) -> Option<Arc<Users>> {
         self.users.changed()
+    }
+
+    /// Waits until there are [`Access::changed_users`].
+    pub(super) fn change_of_users(&self) -> BoxFuture<'static, ()> {
+        Box::pin(self.users.change())
     }
 
     /// Takes the rights that its user has now.

@@ -8,6 +8,7 @@ use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
+use futures::future::BoxFuture;
 use peer_ring::security::Rights;
 
 use super::access::Access;
@@ -50,6 +51,8 @@ pub struct SessionPushes {
     pub(super) is_subscribed: bool,
     /// Whether the client has lost a right that they may need.
     are_revoked: bool,
+    /// Wakes an idle client, whose invalidations may go to another, so that it loses its rights too.
+    change_of_users: Option<BoxFuture<'static, ()>>,
 }
 
 impl SessionState {
@@ -220,13 +223,20 @@ impl SessionState {
         }
         Ok(false)
     }
-}
 
-impl SessionPushes {
-    /// See [`Subscriber::poll_ready`].
+    /// Ready if [`SessionState::write_pushes`] has something to do. See [`Subscriber::poll_ready`].
     #[inline]
-    pub(super) fn poll_ready(&mut self, context: &mut Context<'_>, has_room: bool) -> Poll<()> {
-        self.subscriber.as_mut().map_or(Poll::Pending, |it| it.poll_ready(context, has_room))
+    pub(super) fn poll_pushes(&mut self, context: &mut Context<'_>, has_room: bool) -> Poll<()> {
+        let SessionPushes { subscriber: Some(subscriber), are_revoked, change_of_users, .. } =
+            &mut self.pushes
+        else {
+            return Poll::Pending;
+        };
+        if *are_revoked || subscriber.poll_ready(context, has_room).is_ready() {
+            return Poll::Ready(());
+        }
+        let change = change_of_users.get_or_insert_with(|| self.access.change_of_users());
+        change.as_mut().poll(context).map(|()| *change_of_users = None)
     }
 }
 

@@ -229,6 +229,18 @@ fn every_front_asks_for_rights_and_takes_them_back() {
         assert_eq!(changing.next(), "", "its new user may not read topics");
     }
 
+    let mut listener = cluster.redis(0);
+    listener.ask(&format!("AUTH ann {ann}"));
+    let redirect = format!("CLIENT TRACKING ON BCAST REDIRECT {}", &listener.ask("CLIENT ID")[1..]);
+    listener.ask("SUBSCRIBE __redis__:invalidate");
+    let [mut relogged, mut idle] = [(); 2].map(|()| {
+        let mut client = cluster.redis(0);
+        assert_eq!(client.send(&format!("AUTH eve {eve}\r\n{redirect}")).take(2), ["+OK"; 2]);
+        client
+    });
+    relogged.ask(&format!("AUTH ann {ann}"));
+    assert_eq!(relogged.next(), "");
+
     let get = |path, password| {
         Events::get(cluster.http(0), path, &format!("authorization: Bearer {password}"))
     };
@@ -248,6 +260,7 @@ fn every_front_asks_for_rights_and_takes_them_back() {
         .join("\n");
     std::fs::write(&file, others).unwrap();
     until("eve is gone", PATIENCE, || get("topics", &eve).status == 401);
+    assert_eq!(idle.next(), "", "it tells no other client of keys any more");
     writer.send("SET secret 2\r\nPUBLISH a b").take(2);
     assert_eq!(trusted.next(), "");
     assert!(streams[2..].iter_mut().all(|it| it.update().unwrap()["error"]["code"] == "no_right"));

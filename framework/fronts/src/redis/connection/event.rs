@@ -45,7 +45,7 @@ impl<S: Session> Connection<S> {
             return Poll::Pending;
         }
         let has_room = self.session.is_idle() && self.session.state().has_room_for_pushes();
-        let pushes = self.session.state_mut().pushes.poll_ready(context, has_room);
+        let pushes = self.session.state_mut().poll_pushes(context, has_room);
         pushes.map(|()| Ok(ConnectionEvent::Pushes))
     }
 }
