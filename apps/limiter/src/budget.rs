@@ -144,7 +144,10 @@ impl Budget {
             // A late cost is that of a request which was served.
             let is_undone = !self.costs_come_late();
             if is_undone {
-                self.meter.undo(limit, self.now, notice.used, notice.ticket.at.0);
+                // Overlapping hits would each be taken to have drained meanwhile, so together they would empty the bucket.
+                let drains = matches!(self.meter, Meter::Cells { .. });
+                let at = notice.ticket.at.0.saturating_add(if drains { limit.lease_ms } else { 0 });
+                self.meter.undo(limit, self.now, notice.used, at);
             }
             return is_undone;
         }
@@ -280,6 +283,16 @@ mod tests {
         assert_eq!(wait(&mut key), 101);
         assert!(!key.hit(0, 0, 0).decision.is_over, "an ordinary hit of no cost needs room");
         assert_eq!(key.hit(2 * LATE_FOR_MS, 101, 0).decision.remaining, 100);
+    }
+
+    #[test]
+    fn overlapping_hits_that_are_undone_within_a_lease_leave_a_bucket_full() {
+        let mut key = Key::new("limit=100 period=1s algorithm=gcra");
+        let hits = [0; 50].map(|at| key.hit(at, 1, 0).decision.at);
+        let notices = hits.map(|at| Settlement::undoing(at, 1));
+        assert_eq!(key.apply(20, Action::Settle(notices.into())).decision.remaining, 100);
+        key.hit(5_000, 100, 0);
+        assert_eq!(key.apply(5_000, Action::Settle(notices.into())).decision.remaining, 0);
     }
 
     #[test]

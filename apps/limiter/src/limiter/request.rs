@@ -5,6 +5,7 @@
 
 use std::hash::BuildHasher;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use peer_ring::Failure;
 
@@ -48,8 +49,12 @@ impl Requests {
         for places in [first, rest] {
             let some = Vec::from_iter(places.iter().map(|at| hits[*at].clone()));
             for (at, it) in places.into_iter().zip(self.limiter.hit_each(&some, true).await) {
-                // A late cost has no time to retry, and must reach the other budgets.
-                if let Ok(Decision { retry_after: Some(wait), is_shadow: false, .. }) = it {
+                // A late cost has no time to retry, and must reach the other budgets. A limit of 0 serves no request.
+                let is_closed = hits[at].0.limit.burst == 0;
+                if let Ok(decision @ Decision { retry_after, .. }) = it
+                    && !decision.is_admitted()
+                    && let Some(wait) = retry_after.or(is_closed.then_some(Duration::ZERO))
+                {
                     let wait = wait.as_secs().try_into().unwrap_or(u32::MAX);
                     self.remember(&hits[at].0, (now + REMEMBERED_FOR_S).saturating_add(wait));
                     is_refused_for_now = true;
