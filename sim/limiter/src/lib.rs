@@ -35,7 +35,7 @@ pub const BUGS: &[(&str, &[&str])] = &[
     ("slack-for-each-share", &[claims::OVERSHOOT, claims::UNDERSHOOT]),
     ("lost-share-is-forgotten", &[claims::OVERSHOOT, claims::UNDERSHOOT]),
     ("count-is-not-merged", &[claims::OVERSHOOT]),
-    ("budget-clock-goes-back", &[claims::OVERSHOOT]),
+    ("budget-clock-goes-back", &[claims::OVERSHOOT, claims::UNDERSHOOT]),
 ];
 
 /// The rate limiter as a subject.
