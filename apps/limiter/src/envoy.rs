@@ -20,8 +20,9 @@ use self::messages::{
 };
 use crate::decision::Decision;
 use crate::limit::Limit;
-use crate::limiter::{Limiter, Requests, Target};
+use crate::limiter::{Limiter, Target};
 use crate::period::{Period, Unit};
+use crate::requests::Requests;
 use crate::rules;
 
 const REQUEST_BYTES_MAX: usize = 64 * 1024;

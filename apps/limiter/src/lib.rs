@@ -46,6 +46,8 @@ mod limiter;
 mod metrics;
 #[cfg(feature = "redis")]
 pub mod redis;
+#[cfg(feature = "envoy")]
+mod requests;
 #[cfg(feature = "node")]
 pub mod rules;
 

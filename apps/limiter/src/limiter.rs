@@ -1,8 +1,5 @@
 //! The limiter on a node: it performs what holders and budgets decide.
 
-#[cfg(feature = "envoy")]
-mod request;
-
 use std::collections::HashMap;
 use std::fmt;
 use std::hash::{BuildHasher, RandomState};
@@ -24,8 +21,6 @@ use crate::holder::{Errand, Holder, Turn};
 use crate::limit::{Limit, Mode};
 use crate::metrics::{CountedRules, Counts, Metrics};
 use crate::rules::Rules;
-#[cfg(feature = "envoy")]
-pub(crate) use request::Requests;
 
 /// The longest key, in bytes. A descriptor's keys and values count together.
 pub const KEY_BYTES_MAX: usize = 1_024;
@@ -44,12 +39,12 @@ const TICK_EVERY: Duration = Duration::from_millis(200);
 /// An error says that the owners did not decide. If it [may have happened](Failure::may_have_happened),
 /// the hit may have been counted.
 #[derive(Clone, Debug)]
-pub struct Limiter(Arc<Shared>);
+pub struct Limiter(pub(crate) Arc<Shared>);
 
 /// A key under a limit.
 #[derive(Clone, Debug)]
 pub struct Target {
-    budget: Bytes,
+    pub(crate) budget: Bytes,
     limit: Limit,
     key_bytes: usize,
     rule: Option<(Arc<CountedRules>, usize)>,
@@ -61,7 +56,7 @@ pub(crate) struct Shared {
     /// The counts of limits that come with their requests.
     pub unnamed: Arc<Counts>,
     stripes: [Mutex<HashMap<Bytes, Holder>>; STRIPES],
-    hasher: RandomState,
+    pub hasher: RandomState,
     /// Wakes the ticking task when a holder is added.
     added: watch::Sender<()>,
     started: Duration,
@@ -171,7 +166,7 @@ impl Limiter {
     }
 
     /// The same. If `costs_come_late`, a hit of no cost asks the owners whether anything is left.
-    async fn hit_each(
+    pub(crate) async fn hit_each(
         &self,
         hits: &[(Target, u64)],
         costs_come_late: bool,
@@ -419,7 +414,7 @@ impl Shared {
     }
 
     /// Runs commands at the same time, and passes on their answers as they arrive.
-    async fn ask_all<T>(
+    pub async fn ask_all<T>(
         &self,
         commands: &[(Command, T)],
         mut take: impl FnMut(&T, Result<&[Answer], &Failure>),
@@ -468,7 +463,7 @@ impl Shared {
         lock(&self.stripes[self.hasher.hash_one(budget) as usize % STRIPES])
     }
 
-    fn now(&self) -> Instant {
+    pub fn now(&self) -> Instant {
         Instant::default() + uptime().saturating_sub(self.started)
     }
 }

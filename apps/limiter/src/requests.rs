@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use peer_ring::Failure;
 
-use super::{Limiter, Target};
 use crate::app::{Action, Command, Settlement};
 use crate::decision::Decision;
+use crate::limiter::{Limiter, Target};
 
 /// How many refusals are remembered, at most.
 const REFUSALS_MAX: usize = 8_192;
@@ -50,7 +50,7 @@ impl Requests {
             let some = Vec::from_iter(places.iter().map(|at| hits[*at].clone()));
             for (at, it) in places.into_iter().zip(self.limiter.hit_each(&some, true).await) {
                 // A late cost has no time to retry, and must reach the other budgets. A limit of 0 serves no request.
-                let is_closed = hits[at].0.limit.burst == 0;
+                let is_closed = hits[at].0.limit().burst == 0;
                 if let Ok(decision @ Decision { retry_after, .. }) = it
                     && !decision.is_admitted()
                     && let Some(wait) = retry_after.or(is_closed.then_some(Duration::ZERO))
@@ -77,7 +77,7 @@ impl Requests {
             let decision = decided.as_ref()?.as_ref().ok().filter(|it| !it.is_over && *cost > 0)?;
             let settle = || Action::Settle(vec![Settlement::undoing(decision.at, *cost)]);
             let action = decision.slot.map_or_else(settle, Action::Release);
-            Some(Command::new(target.budget.clone(), target.limit.clone(), action))
+            Some(Command::new(target.budget.clone(), target.limit().clone(), action))
         };
         let commands = hits.iter().zip(&*decided).map(undo).enumerate();
         let commands = Vec::from_iter(commands.filter_map(|(at, command)| Some((command?, at))));
