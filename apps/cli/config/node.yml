@@ -291,6 +291,9 @@ data:
   # The memory that records may take. The node warns at 80 %, and refuses new data at the limit. If
   # unset, it is two thirds of what requests leave of the memory of the machine or its control group.
   memory_bytes_max: null
+  # How much of that one app beside others may take, such as the limiter. It does not bind the store,
+  # whose namespaces have quotas.
+  app_percent_max: 50
 
 requests:
   # The request timeout, unless the client sets one. Large writes get 1.25 s more per MiB.
@@ -307,6 +310,9 @@ requests:
   # links, and for those on which about a second's worth of records may queue up.
   hedge_after_min_ms: 5
   hedge_after_max_ms: 250
+  # The most work of one command, transaction or script, at the owner that runs it. Other commands of
+  # its thread wait, up to about 0.4 s at this least value.
+  steps_max: 5000000
 
 membership:
   # How often each peer is probed.
@@ -370,7 +376,7 @@ namespaces:
     history_ms: null
 
 fronts:
-  # Limits, applied to each front separately.
+  # Limits. All but that on memory apply to each front separately.
   limits:
     # Maximum size of a key and of a value.
     key_bytes_max: 1048576
@@ -390,11 +396,11 @@ fronts:
     # that exceeds either is disconnected.
     output_bytes_max: 134217728
     stall_timeout_ms: 30000
-    # Maximum total bytes of requests and replies across a front's connections, not counting small
-    # ones. A request that does not fit gets an overload error. Records have a limit of their own,
-    # data.memory_bytes_max. If a control group limits memory, the node lowers this limit,
-    # requests.inflight_bytes_max and both queue limits of links to fit into half of that memory, and
-    # logs it. Only limits at their defaults are lowered.
+    # Maximum total bytes of requests, replies and messages on all ports, not counting small ones. A
+    # request that does not fit gets an overload error; replies may take as much again. Records have a
+    # limit of their own, data.memory_bytes_max. If a control group limits memory, the node lowers this
+    # limit, requests.inflight_bytes_max and both queue limits of links to fit into half of that memory,
+    # and logs it. Only limits at their defaults are lowered.
     memory_bytes_max: 1073741824
   resp:
     # The one namespace that the Redis protocol serves.

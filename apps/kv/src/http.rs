@@ -42,7 +42,6 @@ use std::sync::Arc;
 
 use peer_ring::Handle;
 use peer_ring_fronts::FrontSettings;
-use peer_ring_fronts::budget::Budget;
 use peer_ring_fronts::http::{AppPaths, AppRoutes};
 use peer_ring_fronts::metrics::Metrics;
 
@@ -65,7 +64,6 @@ pub(crate) fn routes(handle: &Handle<Kv>, settings: &FrontSettings) -> AppRoutes
         limits: settings.limits,
         body_timeout: settings.http.body_timeout(),
         metrics: Arc::clone(&metrics),
-        budget: Budget::new(settings.limits.memory_bytes_max),
     };
     let admin = namespaces::router(NamespaceAdmin::new(handle.clone()));
     AppRoutes { routes: routes::router(api), admin, paths: PATHS, metrics }

@@ -20,9 +20,11 @@ mod subscribers;
 mod table;
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
 
 use peer_ring_core::actor::{Instant, Outbox};
+use peer_ring_core::buffers::{Budget, NoRoom};
 use peer_ring_core::id::Seat;
 use peer_ring_core::planted;
 
@@ -32,7 +34,7 @@ use crate::shared::{Counts, Neighbours, Out, SubscriberId};
 use item::Item;
 use peers::{Peer, Sync};
 use subscribers::Subscribers;
-use table::{Interest, Table};
+use table::{Interest, Match, Table};
 
 /// Ten seconds, and the time that a link takes to come back.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(15);
@@ -62,6 +64,7 @@ pub(crate) struct Broker {
     /// The watches that were prompted, each with the position of a key.
     pub prompted: Vec<(SubscriberId, u64)>,
     pub counts: Counts,
+    pub buffers: Arc<Budget>,
     scratch: Vec<u8>,
     targets: Vec<Seat>,
 }
@@ -86,6 +89,7 @@ impl Broker {
             origins: BTreeMap::new(),
             prompted: Vec::new(),
             counts: Counts::default(),
+            buffers: Arc::default(),
             scratch: Vec::new(),
             targets: Vec::new(),
         }
@@ -198,8 +202,8 @@ impl Broker {
     ) -> u64 {
         let Some((space, topic, payload)) = Message::decode(encoded) else { return 0 };
         let (mut message, mut count) = (None, 0);
-        for (pattern, interest) in self.table.matching(space, topic) {
-            count += count_of(&self.peers, interest, |_| true);
+        for Match { pattern, interest, is_in_doubt } in self.table.matching(space, topic) {
+            count += if is_in_doubt { 0 } else { count_of(&self.peers, interest, |_| true) };
             self.targets.extend(interest.remote.keys());
             if space == Space::Prompts {
                 let position = payload.try_into().map_or(0, u64::from_le_bytes);
@@ -207,11 +211,16 @@ impl Broker {
                 continue;
             }
             for id in &interest.local {
-                let message = message.get_or_insert_with(|| Message::of(encoded)).clone();
-                let delivery = Delivery { message, pattern: pattern.cloned() };
-                self.subscribers.deliver(*id, delivery, &self.settings, out);
+                match message.get_or_insert_with(|| Message::within(&self.buffers, encoded)) {
+                    Ok(message) if !is_in_doubt => {
+                        let delivery =
+                            Delivery { message: message.clone(), pattern: pattern.cloned() };
+                        self.subscribers.deliver(*id, delivery, &self.settings, out);
+                        self.counts.delivered += 1;
+                    }
+                    Ok(_) | Err(NoRoom) => self.subscribers.give_up(*id, out),
+                }
             }
-            self.counts.delivered += interest.local.len() as u64;
         }
         self.targets.sort_unstable();
         self.targets.dedup();
@@ -263,7 +272,8 @@ impl Broker {
 
     /// What [`Broker::publish`] would return.
     pub fn receivers_of(&self, space: Space, topic: &[u8]) -> u64 {
-        self.table.matching(space, topic).map(|(_, it)| count_of(&self.peers, it, |_| true)).sum()
+        let sure = self.table.matching(space, topic).filter(|it| !it.is_in_doubt);
+        sure.map(|it| count_of(&self.peers, it.interest, |_| true)).sum()
     }
 
     /// The topics, or the patterns, that have subscribers in the cluster, with their numbers.

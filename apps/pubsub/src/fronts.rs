@@ -9,6 +9,7 @@ mod tracker;
 
 use std::sync::Arc;
 
+use peer_ring_fronts::glob;
 use peer_ring_kv::fronts::{KeyspaceEvents, Module};
 
 use crate::hub::service::NAME;
@@ -22,7 +23,12 @@ impl PubSub {
         let mut module = Module::new(NAME);
         module.redis = commands::all(self);
         module.pushes = Some(Arc::new(keyspace::Keyspace::new(self.clone(), events)));
-        module.http = http::router(self.clone());
+        (module.http, module.has_prefixes) = (http::router(self.clone()), true);
         module
     }
+}
+
+/// How all topics begin that a subscription to `name` gets. A right on that covers them.
+fn beginning(name: &[u8], is_pattern: bool) -> Vec<u8> {
+    if is_pattern { glob::literal_start(name).0 } else { name.to_vec() }
 }

@@ -6,8 +6,10 @@
 pub(crate) mod service;
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 
 use peer_ring_core::actor::{Instant, Now, Outbox};
+use peer_ring_core::buffers::Budget;
 use peer_ring_core::failure::Failure;
 use peer_ring_core::id::Seat;
 use peer_ring_core::key::Key;
@@ -68,6 +70,14 @@ impl Hub {
             beginning: BTreeMap::new(),
             from_broker: Outbox::new(),
         }
+    }
+
+    /// Lets it take large messages from its node's buffers.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn within(mut self, buffers: Arc<Budget>) -> Self {
+        self.broker.buffers = buffers;
+        self
     }
 
     /// Notes the peers that take casts, ahead of [`In::Neighbours`]. A sidecar then waits a moment for a home that is only suspected.

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use peer_ring_core::buffers::{Budget, COUNTED_BYTES_MIN, Claim, NoRoom, Share};
 use peer_ring_kv_core::glob;
 use thiserror::Error;
 
@@ -12,6 +13,8 @@ const TOPIC_BYTES_MAX: usize = 8 << 10;
 const PATTERN_BYTES_MAX: usize = 1 << 10;
 /// A message begins with its space, and the length of its topic.
 const HEAD_BYTES: usize = 5;
+/// What a delivery counts for besides its message.
+const DELIVERY_BYTES: usize = 32;
 /// The message that stands for a gap. No client can publish in its space, and no invalidation has its content.
 const GAP: (Space, &[u8], &[u8]) = (Space::Invalidations, b"", b"gap");
 
@@ -42,8 +45,12 @@ pub struct Filter {
 }
 
 /// A message. Cheap to clone.
-#[derive(Clone, PartialEq, Eq)]
-pub struct Message(Arc<[u8]>);
+#[derive(Clone)]
+pub struct Message {
+    encoded: Arc<[u8]>,
+    /// The memory of a large one, which counts once, however many subscribers it waits for.
+    _share: Option<Arc<Share>>,
+}
 
 /// A message for one subscriber, who gets it once for each filter that matches.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -135,7 +142,7 @@ impl Message {
     #[must_use]
     #[inline]
     pub fn parts(&self) -> (Space, &[u8], &[u8]) {
-        Self::decode(&self.0).expect("it was checked")
+        Self::decode(&self.encoded).expect("it was checked")
     }
 
     pub(crate) fn check(topic: &[u8], payload: &[u8], bytes_max: usize) -> Result<(), Refusal> {
@@ -166,9 +173,28 @@ impl Message {
 
     /// The message of an encoding that [`Message::decode`] takes.
     pub(crate) fn of(encoded: &[u8]) -> Self {
-        Self(encoded.into())
+        Self { encoded: encoded.into(), _share: None }
+    }
+
+    /// The same, taken from the node's buffers.
+    #[inline]
+    pub(crate) fn within(buffers: &Arc<Budget>, encoded: &[u8]) -> Result<Self, NoRoom> {
+        if encoded.len() < COUNTED_BYTES_MIN {
+            return Ok(Self::of(encoded));
+        }
+        let mut share = buffers.share();
+        share.resize(encoded.len(), Claim::Output)?;
+        Ok(Self { encoded: encoded.into(), _share: Some(share.into()) })
     }
 }
+
+impl PartialEq for Message {
+    fn eq(&self, other: &Self) -> bool {
+        self.encoded == other.encoded
+    }
+}
+
+impl Eq for Message {}
 
 impl Delivery {
     /// Whether it was made for this filter.
@@ -193,7 +219,7 @@ impl Delivery {
 
     /// What it counts for while it waits.
     pub(crate) fn bytes(&self) -> usize {
-        size_of::<Self>() + self.message.0.len()
+        DELIVERY_BYTES + self.message.encoded.len()
     }
 }
 

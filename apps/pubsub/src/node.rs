@@ -67,7 +67,9 @@ impl PubSub {
     pub fn start(handle: Handle<Kv>, settings: Settings) -> Self {
         let clients = Clients::default();
         let is_closed = Arc::clone(&clients.is_closed);
-        let new = |start: Start| Hub::new(settings, start.seed, start.is_sidecar);
+        let new = |start: Start| {
+            Hub::new(settings, start.seed, start.is_sidecar).within(handle.buffers())
+        };
         let hub = handle.start_service(new, clients).expect("a node has one pub/sub");
         let metrics = metrics::Metrics(hub.clone());
         handle.register(|registry| registry.register_collector(Box::new(metrics)));

@@ -126,6 +126,7 @@
 //! | how records move | [`handoff`] |
 //! | the orders to a disk | [`storage`] |
 //! | the app interface | [`app`], [`service`] |
+//! | the budgets of all commands | [`work`], [`buffers`] |
 //! | the other actors | [`membership`], [`coordinator`], [`replica`] |
 //! | a shard's messages | `shard` |
 //! | a shard's other parts, which are private | `persistence`, `memory`, `repartition` |
@@ -138,6 +139,8 @@ pub mod actor;
 pub mod app;
 #[doc(hidden)]
 pub mod backup;
+#[doc(hidden)]
+pub mod buffers;
 #[doc(hidden)]
 pub mod change;
 #[doc(hidden)]
@@ -184,10 +187,14 @@ mod short;
 #[doc(hidden)]
 pub mod storage;
 mod table;
+#[doc(hidden)]
+pub mod unseen;
 pub mod view;
 mod watermarks;
 #[doc(hidden)]
 pub mod wiring;
+#[doc(hidden)]
+pub mod work;
 
 #[cfg(test)]
 mod sample;

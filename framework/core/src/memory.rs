@@ -1,6 +1,6 @@
 //! Memory: how much a shard's records take, and which of them must go.
 //!
-//! The [`limit`] bounds all records, and [`quotas`] bound groups of them. [`eviction`] deletes keys of caches to stay within
+//! The [`limit`] bounds all records, and [`quotas`] bound groups of them, and apps. [`eviction`] deletes keys of caches to stay within
 //! both, and [`sweeps`] remove expired values. Values that are only evicted to the disk belong to [`crate::persistence`].
 
 mod eviction;
@@ -19,7 +19,7 @@ use crate::replica::{LocalReplicas, Pressure, ReplicaStore, Room};
 use crate::table::groups::Groups;
 use eviction::Eviction;
 use limit::MemoryUse;
-use quotas::Quotas;
+use quotas::{AppShare, Quotas};
 use sweeps::Sweeps;
 
 /// The account of a shard's memory.
@@ -28,6 +28,12 @@ pub(crate) struct Memory {
     quotas: Quotas,
     eviction: Eviction,
     sweeps: Sweeps,
+    /// See [`Options::app_percent_max`](crate::options::Options::app_percent_max).
+    app_percent: u8,
+    /// That in bytes, once all records together have reached it. Until then no app can, and writes are spared the counting.
+    app_share: Option<AppShare>,
+    /// The bytes of all records at which `app_share` must be worked out again.
+    shares_due_at: u64,
 }
 
 impl Memory {
@@ -36,7 +42,10 @@ impl Memory {
         let count = partitions.count() as usize;
         Self {
             usage: MemoryUse::new(count, hint_bytes_max),
-            quotas: Quotas::new(apps, shards),
+            quotas: Quotas::new(apps, shards, None),
+            app_percent: 100,
+            app_share: None,
+            shares_due_at: u64::MAX,
             eviction: Eviction::new(apps.cache_prefixes()),
             sweeps: Sweeps::new(count),
         }
@@ -44,14 +53,35 @@ impl Memory {
 
     /// Sets the bytes that the shard's records may take.
     pub fn set_limit(&mut self, bytes: u64) {
-        self.usage.bytes_max = bytes;
+        (self.usage.bytes_max, self.shares_due_at) = (bytes, 0);
+    }
+
+    /// Sets how much of that one app may take.
+    pub fn set_app_percent(&mut self, percent: u8) {
+        if std::mem::replace(&mut self.app_percent, percent) != percent {
+            self.shares_due_at = 0;
+        }
+    }
+
+    #[inline]
+    pub fn are_shares_due(&self) -> bool {
+        self.usage.bytes() >= self.shares_due_at
+    }
+
+    /// Works out the apps' shares. Returns whether the replicas must be [attached](Self::attach) again.
+    pub fn review_shares(&mut self, apps: &Apps, shards: u8, has_cache: bool) -> bool {
+        let share = (self.app_percent < 100).then(|| self.usage.part(self.app_percent.into()));
+        let reached = share.filter(|it| self.usage.bytes() >= *it);
+        self.shares_due_at = share.filter(|_| reached.is_none()).unwrap_or(u64::MAX);
+        let reached = reached.map(|bytes_max| AppShare { bytes_max, has_values: !has_cache });
+        std::mem::replace(&mut self.app_share, reached) != reached && self.define(apps, shards)
     }
 
     /// Follows new definitions of the apps' caches and quotas. Returns whether the replicas must be [attached](Self::attach)
     /// again.
     pub fn define(&mut self, apps: &Apps, shards: u8) -> bool {
         self.eviction = Eviction::new(apps.cache_prefixes());
-        let quotas = Quotas::new(apps, shards);
+        let quotas = Quotas::new(apps, shards, self.app_share);
         let has_other_quotas = !quotas.is_like(&self.quotas);
         if has_other_quotas {
             self.quotas = quotas;
@@ -63,7 +93,7 @@ impl Memory {
     pub fn repartition(&mut self, apps: &Apps, replicas: &LocalReplicas) {
         let count = replicas.partitions().count() as usize;
         self.usage.repartition(count);
-        self.quotas = Quotas::new(apps, replicas.shards());
+        self.quotas = Quotas::new(apps, replicas.shards(), self.app_share);
         self.eviction.rewind();
         self.sweeps = Sweeps::new(count);
     }

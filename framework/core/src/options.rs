@@ -23,6 +23,11 @@ pub struct Options {
     pub takes_short_cuts: bool,
     /// Whether a proposal then sends even the smallest values as splices, as in the simulator.
     pub splices_all: bool,
+    /// How much work one command of the store may be. The default, 5,000,000 steps, takes up to about 0.4 s.
+    pub steps_max: u64,
+    /// How much of the limit on records one of several apps may take, in percent. It does not bind an app that has quotas,
+    /// caches or namespaces of its own, such as the store. The default is 100.
+    pub app_percent_max: u8,
 }
 
 impl Default for Options {
@@ -32,6 +37,8 @@ impl Default for Options {
             handoff_timeout: Duration::from_secs(600),
             takes_short_cuts: true,
             splices_all: false,
+            steps_max: crate::work::STEPS_MAX,
+            app_percent_max: 100,
         }
     }
 }

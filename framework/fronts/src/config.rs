@@ -15,7 +15,7 @@ pub struct FrontConfig {
     pub redis: Option<RedisConfig>,
     /// HTTP.
     pub http: Option<HttpConfig>,
-    /// The limits, which apply to each front separately.
+    /// The limits. All but that on memory apply to each front separately.
     pub limits: Limits,
     /// How long connections may take to finish requests in flight when the node stops.
     pub grace_ms: u64,

@@ -3,24 +3,68 @@
 //! `*` matches any bytes, and `?` any single byte. `[abc]` and `[a-z]` match a listed byte, and
 //! `[^a]` an unlisted one. A backslash escapes the next byte. For any pattern, matching takes at
 //! worst time proportional to the pattern length times the text length. Redis's recursive matcher
-//! has no such bound.
+//! has no such bound. That is still too long for a long pattern, so what matches a client's pattern counts its comparisons.
+
+use peer_ring_core::work::STEPS_MAX;
+
+/// So many comparisons are a [step](peer_ring_core::work).
+#[doc(hidden)]
+pub const COMPARISONS_A_STEP: u64 = 16;
+/// What a front may compare at once for keys or topics, and for the names of its commands or settings.
+#[doc(hidden)]
+pub const COMPARISONS_MAX: u64 = STEPS_MAX * COMPARISONS_A_STEP / 2;
+#[doc(hidden)]
+pub const NAME_COMPARISONS_MAX: u64 = 1 << 20;
+
+/// A pattern takes more comparisons than were left.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("matching this pattern is too much work: shorten what follows each *")]
+pub struct TooCostly;
 
 /// Whether all of `text` matches `pattern`.
 #[must_use]
 pub fn matches(pattern: &[u8], text: &[u8]) -> bool {
+    matches_within(pattern, text, &mut { u64::MAX }) == Ok(true)
+}
+
+/// Keeps those of `all` whose `text` matches, and takes the comparisons from `left`.
+#[doc(hidden)]
+pub fn matching<T>(
+    pattern: &[u8],
+    all: impl IntoIterator<Item = T>,
+    text: impl Fn(&T) -> &[u8],
+    mut left: u64,
+) -> Result<Vec<T>, TooCostly> {
+    let kept = |it| Ok(matches_within(pattern, text(&it), &mut left)?.then_some(it));
+    all.into_iter().map(kept).filter_map(Result::transpose).collect()
+}
+
+/// As [`matches`], and takes the comparisons from `left`.
+#[doc(hidden)]
+pub fn matches_within(pattern: &[u8], text: &[u8], left: &mut u64) -> Result<bool, TooCostly> {
+    let mut spend = |comparisons: usize| {
+        *left = left.saturating_sub(comparisons as u64);
+        if *left > 0 { Ok(()) } else { Err(TooCostly) }
+    };
     let (mut at, mut seen) = (0, 0);
     // The backtracking point: the pattern position after the last star, and the end of its match.
     let mut star: Option<(usize, usize)> = None;
     loop {
         if pattern.get(at) == Some(&b'*') {
             at += 1;
+            if at == pattern.len() {
+                return Ok(true);
+            }
+            spend(1)?;
             star = Some((at, seen));
             continue;
         }
         match (pattern.get(at), text.get(seen)) {
-            (None, None) => return true,
+            (None, None) => return Ok(true),
             (Some(_), Some(byte)) => {
                 let (fits, next) = one(&pattern[at..], *byte);
+                spend(next)?;
                 if fits {
                     at += next;
                     seen += 1;
@@ -34,7 +78,7 @@ pub fn matches(pattern: &[u8], text: &[u8]) -> bool {
                 star = Some((behind, reached + 1));
                 (at, seen) = (behind, reached + 1);
             }
-            Some(_) | None => return false,
+            Some(_) | None => return Ok(false),
         }
     }
 }
@@ -141,6 +185,15 @@ mod tests {
         let text = b"a".repeat(10_000);
         assert!(matches(&pattern, &text));
         assert!(!matches(&[&pattern[..], b"b"].concat(), &text));
+    }
+
+    #[test]
+    fn a_pattern_is_charged_what_it_takes_and_not_its_worst_case() {
+        let pattern = [&b"*"[..], &b"a".repeat(1_000), b"b"].concat();
+        let within = |text: &[u8]| matches_within(&pattern, &text.repeat(100_000), &mut 200_000);
+        assert_eq!([within(b"c"), within(b"a")], [Ok(false), Err(TooCostly)]);
+        let long_list = [&b"*["[..], &b"a".repeat(1_000), b"]"].concat();
+        assert_eq!(matches_within(&long_list, &[0; 1_000], &mut 200_000), Err(TooCostly));
     }
 
     /// A simple, slow reference implementation.

@@ -9,6 +9,7 @@
 mod app;
 mod backup;
 mod body;
+mod charged;
 mod error;
 mod grpc;
 mod guard;
@@ -44,7 +45,7 @@ use crate::module::Module;
 use crate::node::Node;
 use crate::options::FrontOptions;
 use crate::security::FrontSecurity;
-use guard::{ClientAddress, Guard};
+use guard::{ClientAddress, Guard, GuardedModule};
 
 /// The maximum size of the request line and headers, which are buffered for each connection. A 64
 /// KiB key fits even if every byte is percent-encoded. Longer keys fit if they need less encoding.
@@ -106,7 +107,12 @@ impl HttpFront {
         let routes = modules.iter().fold(shared.app.routes.clone().merge(backups), |all, it| {
             all.merge(it.http.clone()).merge(it.admin.clone())
         });
-        let modules = modules.iter().map(|it| (format!("/v1/{}/", it.name), it.name)).collect();
+        let guarded = |&Module { name, has_prefixes, .. }: &Module| GuardedModule {
+            path: format!("/v1/{name}/"),
+            name,
+            has_prefixes,
+        };
+        let modules = modules.iter().map(guarded).collect();
         let guard = Guard { operate_at, modules, ..shared.guard() };
         Self::new(shared, guard, routes, Arc::clone(&shared.app.metrics))
     }
@@ -120,7 +126,8 @@ impl HttpFront {
     /// The front for the gRPC services of a module.
     pub(crate) fn for_grpc(shared: Shared<'_>, module: &'static str, services: Router) -> Self {
         let Shared { options, security, app, .. } = shared;
-        let guard = Guard { modules: vec![(String::new(), module)], ..shared.guard() };
+        let module = GuardedModule { path: String::new(), name: module, has_prefixes: false };
+        let guard = Guard { modules: vec![module], ..shared.guard() };
         Self {
             paths: app.paths,
             router: services
@@ -145,7 +152,7 @@ impl HttpFront {
             .method_not_allowed_fallback(async || HttpError::UNKNOWN_METHOD);
         Self {
             paths: app.paths,
-            modules: guard.modules.iter().map(|(prefix, _)| prefix.clone()).collect(),
+            modules: guard.modules.iter().map(|it| it.path.clone()).collect(),
             router: router.layer(from_fn_with_state(Arc::new(guard), guard::admit)),
             is_http2: false,
             tls: security.http_tls.clone(),
@@ -242,6 +249,7 @@ impl Shared<'_> {
             operate_at: None,
             node_id: self.node.id().to_string(),
             node: Arc::clone(self.node),
+            buffers: self.node.buffers(),
             body_timeout: self.options.settings.http.body_timeout(),
             paths: self.app.paths,
             modules: Vec::new(),

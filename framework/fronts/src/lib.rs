@@ -33,9 +33,6 @@ pub mod resp;
 pub mod time;
 
 #[cfg(feature = "server")]
-#[doc(hidden)]
-pub mod budget;
-#[cfg(feature = "server")]
 mod closing;
 #[cfg(feature = "server")]
 mod config;

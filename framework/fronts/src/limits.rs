@@ -33,8 +33,8 @@ pub struct Limits {
     pub arguments_max: u32,
     /// Bytes of unread replies per client. A client that exceeds this is disconnected.
     pub output_bytes_max: u32,
-    /// Total bytes of requests and replies across all connections, excluding small ones. A request
-    /// that does not fit is rejected with an overload error.
+    /// Total bytes of requests, replies and messages across all fronts, excluding small ones. A request
+    /// that does not fit is rejected with an overload error. Replies may take as much again.
     pub memory_bytes_max: u32,
     /// How long a client may leave replies unread before it is disconnected.
     pub stall_timeout_ms: u32,

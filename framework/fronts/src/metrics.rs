@@ -297,7 +297,11 @@ mod tests {
 
     fn shown(metrics: &Arc<Metrics>) -> String {
         let mut registry = Registry::default();
-        registry.register_collector(Box::new(MetricsExport(vec![Arc::clone(metrics)])));
+        registry.register_collector(Box::new(MetricsExport {
+            fronts: vec![Arc::clone(metrics)],
+            buffers: Arc::default(),
+            open_ports: 0,
+        }));
         let mut text = String::new();
         encode(&mut text, &registry).unwrap();
         text

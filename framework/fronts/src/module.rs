@@ -22,6 +22,9 @@ pub struct Module {
     /// Routes for the HTTP front, all under `/v1/NAME/`. A request has its [`Requester`](crate::Requester) as
     /// an extension.
     pub http: Router,
+    /// Whether those routes check [rights by prefix](crate::Requester::require_on). They then also get the requests of a user
+    /// who has the right for some prefix only.
+    pub has_prefixes: bool,
     /// Routes for operators, on the HTTP front and on the port for admin operations, and not under `/v1/NAME/`. A
     /// request whose method is not safe is an admin operation.
     pub admin: Router,
@@ -38,6 +41,7 @@ impl Module {
             redis: Vec::new(),
             pushes: None,
             http: Router::new(),
+            has_prefixes: false,
             admin: Router::new(),
             grpc: None,
         }

@@ -1,5 +1,7 @@
 //! A running node, whatever its app. The fronts see it through this trait, so that they are compiled once.
 
+use std::sync::Arc;
+
 use axum::Router;
 use axum::extract::Request;
 use axum::middleware::Next;
@@ -8,6 +10,7 @@ use futures::future::{BoxFuture, LocalBoxFuture};
 use peer_ring::backup::Backups;
 use peer_ring::trace::{Parent, Trace};
 use peer_ring::{App, Handle, NodeId, NodeOverview, admin};
+use peer_ring_core::buffers::Budget;
 use prometheus_client::collector::Collector;
 
 /// Makes a task, on the thread that is to run it.
@@ -21,6 +24,8 @@ pub(crate) trait Node: Send + Sync {
     fn admin_routes(&self) -> Router;
 
     fn backups(&self) -> Backups;
+
+    fn buffers(&self) -> Arc<Budget>;
 
     fn spawn(&self, make: MakeTask);
 
@@ -48,6 +53,10 @@ impl<A: App + Sync> Node for Handle<A> {
 
     fn backups(&self) -> Backups {
         Backups::new(self)
+    }
+
+    fn buffers(&self) -> Arc<Budget> {
+        Handle::buffers(self)
     }
 
     fn spawn(&self, make: MakeTask) {

@@ -26,7 +26,7 @@ pub struct FrontOptions {
 #[serde(deny_unknown_fields, default)]
 #[non_exhaustive]
 pub struct FrontSettings {
-    /// The limits, which apply to each front separately.
+    /// The limits. All but that on memory apply to each front separately.
     pub limits: Limits,
     /// The Redis protocol.
     pub resp: RespSettings,

@@ -10,7 +10,7 @@ use thiserror::Error;
 use tokio::sync::{Semaphore, watch};
 
 use crate::http::{self, AppRoutes, HttpFront};
-use crate::limits::BadLimit;
+use crate::limits::{BadLimit, Limits};
 use crate::listener::{Accepted, Listener};
 use crate::metrics::{Metrics, MetricsExport};
 use crate::module::Module;
@@ -119,12 +119,15 @@ async fn start(
         Some(listen) => Some(bind("operate_listen", listen).await?),
         None => None,
     };
+    node.buffers().set_limit(options.settings.limits.memory_bytes_max as usize);
     let shared = http::Shared { node: &node, options, security, app: &routes };
-    let mut grpc_fronts = Vec::new();
+    let (mut grpc_fronts, mut grpc) = (Vec::new(), Vec::new());
     for module in &modules {
         if let Some((listen, services)) = &module.grpc {
             let front = HttpFront::for_grpc(shared, module.name, services.clone());
-            grpc_fronts.push((bind("grpc", listen).await?.0, front));
+            let (socket, address) = bind("grpc", listen).await?;
+            grpc_fronts.push((socket, front));
+            grpc.push(address);
         }
     }
     let (mut serving, connections_max) =
@@ -139,7 +142,8 @@ async fn start(
     }
     if let Some((socket, address)) = redis_socket {
         let of_modules = modules.iter().map(|it| (it.name, &it.redis[..], it.pushes.as_ref()));
-        let front = Arc::new(RedisFront::new(options, security, address, commands, of_modules));
+        let place = (address, node.buffers());
+        let front = Arc::new(RedisFront::new(options, security, place, commands, of_modules));
         front.watch_for_suspensions();
         let (metrics, limit) = (Arc::clone(&front.metrics), (redis::FULL, [connections_max, 0]));
         serving.listen(&node, socket, metrics, limit, move |accepted| {
@@ -153,7 +157,9 @@ async fn start(
         serving.http = Some(address);
     }
     serving.modules = modules;
-    serving.export_metrics(&*node, connections_max);
+    let open = [serving.redis, serving.http, serving.operate].into_iter().flatten().chain(grpc);
+    let open = open.filter(|it| !it.ip().is_loopback() && !security.users.current().has_file());
+    serving.export_metrics(&*node, options.settings.limits, open.collect());
     serving.stop_with(&*node);
     Ok(serving)
 }
@@ -269,18 +275,33 @@ impl Serving {
         node.spawn(Box::new(move || Box::pin(accept())));
     }
 
-    /// Adds the fronts' counters to the node's metrics and to its overview.
-    fn export_metrics(&mut self, node: &dyn Node, connections_max: u32) {
-        let fronts = self.metrics.clone();
+    /// Adds the fronts' counters to the node's metrics and to its overview, and warns of the ports that are `open` to all.
+    fn export_metrics(&mut self, node: &dyn Node, limits: Limits, open: Vec<SocketAddr>) {
+        let (fronts, buffers) = (self.metrics.clone(), node.buffers());
+        let addresses = Vec::from_iter(open.iter().map(SocketAddr::to_string)).join(" or ");
+        let warning = (!open.is_empty()).then(|| {
+            format!(
+                "there are no users, so whoever reaches {addresses} has every right: set users.file"
+            )
+        });
+        warning.iter().for_each(|warning| tracing::warn!("{warning}"));
         node.add_to_overview(Box::new(move |overview| {
+            overview.troubles.extend(warning.clone());
+            overview.limits.push(Usage {
+                name: "Large requests and replies".to_owned(),
+                is_bytes: true,
+                used: buffers.used() as u64,
+                max: Some(limits.memory_bytes_max.into()),
+            });
             overview.limits.push(Usage {
                 name: "Connections to one port".to_owned(),
                 is_bytes: false,
                 used: fronts.iter().map(|front| front.connections()).max().unwrap_or(0),
-                max: Some(connections_max.into()),
+                max: Some(limits.connections_max.into()),
             });
         }));
-        node.register(Box::new(MetricsExport(std::mem::take(&mut self.metrics))));
+        let (fronts, buffers) = (std::mem::take(&mut self.metrics), node.buffers());
+        node.register(Box::new(MetricsExport { fronts, buffers, open_ports: open.len() }));
     }
 
     /// Stops the fronts as soon as the node begins to stop.

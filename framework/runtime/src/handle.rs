@@ -12,6 +12,7 @@ use futures::channel::oneshot;
 use futures::{StreamExt, TryFutureExt, stream};
 use peer_ring_core::actor::Wall;
 use peer_ring_core::app::{App, AppPanic, Apps};
+use peer_ring_core::buffers::Budget;
 use peer_ring_core::coordinator::Ask;
 use peer_ring_core::failure::Failure;
 use peer_ring_core::handoff::transfer;
@@ -290,6 +291,13 @@ impl<A: App> Handle<A> {
     #[must_use]
     pub fn timeout(&self) -> Duration {
         Duration::from_nanos(self.shared.timeout_ns.load(Ordering::Relaxed))
+    }
+
+    /// The memory for the node's requests, replies and messages.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn buffers(&self) -> Arc<Budget> {
+        Arc::clone(lock(&self.shared.apps).buffers())
     }
 
     /// The default timeout for a request of `bytes` bytes. Each MiB adds 1.25 s for its

@@ -15,14 +15,17 @@
 //! ```
 
 pub mod audit;
+mod logins;
 mod metrics;
 mod rights;
+mod slow_hash;
 mod tls;
 mod users;
 mod watched;
 
 pub use metrics::SecurityMetrics;
 pub use rights::{EVERY_NAMESPACE, Grant, Rights};
+pub use slow_hash::SlowHash;
 pub use tls::client::ClientTls;
 pub use tls::files::CertificateFiles;
 pub use tls::front::{FrontTls, NotAccepted};

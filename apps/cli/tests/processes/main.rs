@@ -5,6 +5,7 @@
 mod backup;
 mod bad_disks;
 mod bench;
+mod budgets;
 mod changes;
 mod check;
 mod collections;

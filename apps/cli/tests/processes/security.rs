@@ -1,5 +1,7 @@
 //! Whom a node lets in: peers by their certificates, clients by their passwords and rights.
 
+mod logins;
+mod prefixes;
 mod tls;
 mod users;
 

@@ -1,4 +1,4 @@
-//! The keys of one namespace, as a change sees them: whole keys and values, within the limits.
+//! The keys of one namespace, as a change sees them: whole keys and values, within the limits. It [charges](crate::steps) for them.
 
 mod tally;
 
@@ -14,6 +14,7 @@ use crate::history::{Event, Log, TimerPass};
 use crate::long_key;
 use crate::namespace::Namespace;
 use crate::record::{Expiry, Found, RecordKey, record_key};
+use crate::steps;
 use crate::unmet::{TooLarge, Unmet, WRITTEN_KEYS_MAX};
 use tally::{Tally, Total};
 
@@ -27,8 +28,6 @@ pub struct Keyspace<'a, 'r> {
     written: Tally,
     /// See [`Keyspace::count_one`].
     counted: u32,
-    /// The bytes that were read and written so far. Scripts are charged for them.
-    pub work_bytes: u64,
 }
 
 impl<'a, 'r> Keyspace<'a, 'r> {
@@ -38,28 +37,19 @@ impl<'a, 'r> Keyspace<'a, 'r> {
         sizes: Sizes,
         log: Log,
     ) -> Self {
-        Self {
-            records,
-            namespace,
-            sizes,
-            log,
-            written: Tally::default(),
-            counted: 0,
-            work_bytes: 0,
-        }
+        Self { records, namespace, sizes, log, written: Tally::default(), counted: 0 }
     }
 
     pub fn get(&mut self, key: &[u8]) -> Option<Found> {
-        let wall = self.records.wall();
-        let record = self.records.record(self.record_key(key))?;
-        let value = record.live(wall)?.get(long_key::extra_bytes(key.len())..)?;
-        let expires = record.freshness.expiry().map(|at| Expiry(at.0));
-        self.work_bytes += (key.len() + value.len()) as u64;
-        Some(Found {
-            value: Bytes::copy_from_slice(value),
-            version: record.freshness.version,
-            expires,
-        })
+        let (wall, stored) = (self.records.wall(), self.record_key(key));
+        let found = self.records.record(stored).and_then(|record| {
+            let value = record.live(wall)?.get(long_key::extra_bytes(key.len())..)?;
+            let (version, expires) = (record.freshness.version, record.freshness.expiry());
+            let expires = expires.map(|at| Expiry(at.0));
+            Some(Found { value: Bytes::copy_from_slice(value), version, expires })
+        });
+        self.records.charge(steps::read(key.len() + found.as_ref().map_or(0, |it| it.value.len())));
+        found
     }
 
     /// The freshness of the record of `key`, be it a tombstone, and whether it has a live value.
@@ -124,6 +114,7 @@ impl<'a, 'r> Keyspace<'a, 'r> {
     ) -> Result<(), TooLarge> {
         let (is_logged, bytes_max) = (self.log.is_on(), self.change_bytes_max());
         let writes = all.map(|(key, bytes)| (xxh3_64(key), size(key, bytes, is_logged)));
+        let writes = writes.inspect(|(_, bytes)| self.records.charge(steps::write(*bytes)));
         let is_admitted = self.written.admit(writes, |total| fits(total, bytes_max));
         if is_admitted { Ok(()) } else { Err(TooLarge::Change(bytes_max)) }
     }
@@ -156,15 +147,12 @@ impl<'a, 'r> Keyspace<'a, 'r> {
     #[cfg(feature = "lua")]
     pub fn matching(&mut self, literal: &[u8], pattern: &[u8]) -> Result<Vec<Bytes>, TooLarge> {
         use std::ops::{Bound, ControlFlow};
-        /// What a look at a key costs besides its bytes.
-        const VISIT_BYTES: usize = 512;
         let literal = &literal[..literal.len().min(long_key::PLAIN_BYTES_MAX)];
         let start = record_key(self.namespace, literal);
-        let (mut found, mut work_bytes) = (std::collections::BTreeSet::new(), 0);
+        let (mut found, records) = (std::collections::BTreeSet::new(), &*self.records);
         let mut visit = |whole: &[u8]| {
             let key = &whole[start.len() - literal.len()..];
-            work_bytes += VISIT_BYTES + key.len();
-            if long_key::stands_for_longer(key) || crate::glob::matches(pattern, key) {
+            if long_key::stands_for_longer(key) || steps::matches(records, pattern, key) {
                 found.insert(Bytes::copy_from_slice(key));
             }
             found.len() <= WRITTEN_KEYS_MAX
@@ -179,7 +167,6 @@ impl<'a, 'r> Keyspace<'a, 'r> {
             .written_keys()
             .filter(|it| it.starts_with(&start))
             .for_each(|it| _ = visit(it));
-        self.work_bytes += work_bytes as u64;
         self.check_change(found.len(), found.iter().map(Bytes::len).sum())?;
         let whole = |key: Bytes| {
             let stored = record_key(self.namespace, &key);
@@ -190,7 +177,7 @@ impl<'a, 'r> Keyspace<'a, 'r> {
                     .then_some(key);
             }
             let value = Bytes::copy_from_slice(self.records.get(stored)?);
-            long_key::name(&key, value).filter(|key| crate::glob::matches(pattern, key))
+            long_key::name(&key, value).filter(|key| steps::matches(self.records, pattern, key))
         };
         Ok(found.into_iter().filter_map(whole).collect())
     }
@@ -239,9 +226,7 @@ impl<'a, 'r> Keyspace<'a, 'r> {
         if key.len() > key_bytes_max as usize {
             return Err(TooLarge::Key(key_bytes_max));
         }
-        self.admit_all(std::iter::once((key, value_bytes)))?;
-        self.work_bytes += size(key, value_bytes, self.log.is_on()) as u64;
-        Ok(())
+        self.admit_all(std::iter::once((key, value_bytes)))
     }
 
     fn write(&mut self, key: &[u8], event: Event, write: impl FnOnce(&mut Records<'_>, &[u8])) {

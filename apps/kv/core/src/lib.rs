@@ -33,6 +33,7 @@ pub mod rejection;
 #[doc(hidden)]
 pub mod resp;
 pub mod siblings;
+mod steps;
 pub mod ttl;
 mod unmet;
 #[doc(hidden)]

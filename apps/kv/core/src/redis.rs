@@ -32,6 +32,7 @@ mod together;
 mod watch;
 mod words;
 
+pub(crate) use error::is_too_much_work;
 pub use op::Program;
 #[doc(inline)]
 pub use peer_ring_fronts::{Shape, Value};

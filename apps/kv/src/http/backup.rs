@@ -85,6 +85,9 @@ async fn page(
 ) -> Result<Vec<u8>, Problem> {
     let Path((partition, name, slot)) = path.or(Err(HttpError::UNKNOWN_ROUTE))?;
     by.require(Rights::READ, &name)?;
+    if slot == 0 {
+        by.audit(format_args!("an export of {name}, partition {partition}"));
+    }
     let namespace = Namespace::new(&name).or(Err(UnknownNamespace { name }))?;
     // A command of an earlier release would save such a name as a value.
     let names_damaged = uri.query() == Some("name_damaged");
@@ -103,7 +106,7 @@ async fn snapshot_page(
 ) -> Result<Bytes, Problem> {
     let Path((id, partition, n)) = path.or(Err(HttpError::UNKNOWN_ROUTE))?;
     check_origin(&headers)?;
-    let (query, _share) = api.body(declared_bytes(&headers), body, BATCH_BYTES_MAX as u64).await?;
+    let query = api.body(declared_bytes(&headers), body, BATCH_BYTES_MAX as u64).await?;
     let query: SnapshotQuery = peer_ring_core::app::decode(&query).or(Err(Problem::BadBatch))?;
     let (store, view) = (api.handle.current_app(), api.handle.view());
     let ring = view.ring.as_ref().ok_or(Failure::NotReady)?;
@@ -136,7 +139,7 @@ async fn restore(
     check_origin(&headers)?;
     let entry_bytes_max = u64::from(limits.key_bytes_max) + u64::from(limits.value_bytes_max);
     let bytes_max = BATCH_BYTES_MAX as u64 + entry_bytes_max;
-    let (batch, _share) = api.body(declared_bytes(&headers), body, bytes_max).await?;
+    let batch = api.body(declared_bytes(&headers), body, bytes_max).await?;
     let entries = decode(batch).ok_or(Problem::BadBatch)?;
     for entry in &entries {
         limits.check_key(&entry.key)?;

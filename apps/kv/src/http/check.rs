@@ -77,7 +77,7 @@ async fn key(
     // A cursor may hold most of a member, and both it and the key are in Base64.
     let bytes_max =
         2 * (u64::from(api.limits.key_bytes_max) + u64::from(api.limits.value_bytes_max));
-    let (body, _share) = api.body(declared_bytes(&headers), body, bytes_max).await?;
+    let body = api.body(declared_bytes(&headers), body, bytes_max).await?;
     let request: KeyRequest = serde_json::from_slice(&body).or(Err(Problem::BadKeyRequest))?;
     api.limits.check_key(&request.key)?;
     let step = request.into_step(repairs).ok_or(Problem::BadKeyRequest)?;

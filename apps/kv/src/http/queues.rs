@@ -13,7 +13,6 @@ use axum::{Extension, Json, Router};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
 use peer_ring::security::Rights;
-use peer_ring_fronts::budget::Share;
 use peer_ring_fronts::http::Stop;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -21,7 +20,7 @@ use serde_json::{Value, json};
 
 use super::problem::Problem;
 use super::routes::{Api, By, Route, check_origin, declared_bytes};
-use crate::client::{KvClient, Queue, Receive};
+use crate::client::{Queue, Receive};
 use crate::queue::{
     self, BATCH_MAX, BODY_BYTES_MAX, DEFAULT_GROUP, Delivery, Message, Origin, Receipt, Verdict,
 };
@@ -118,7 +117,8 @@ async fn list(
 ) -> Response {
     api.answer(Route::Queue, 0, async {
         let Path(name) = name.or(Err(Problem::BadPath))?;
-        Ok(reply(json!({ "queues": api.in_namespace(&by, Rights::READ, &name)?.queues().await? })))
+        by.require(Rights::READ, &name)?;
+        Ok(reply(json!({ "queues": api.client_in(&name)?.queues().await? })))
     })
     .await
 }
@@ -137,8 +137,9 @@ async fn configure(
     request: Request,
 ) -> Response {
     api.answer(Route::Queue, 0, async {
-        let queue = api.queue(&by, Rights::READ | Rights::WRITE, names)?;
-        let (settings, _share) = api.json::<queue::Settings>(request).await?;
+        let Path((namespace, queue)) = names.or(Err(Problem::BadPath))?;
+        let queue = api.managed(&by, Rights::READ | Rights::WRITE, (&namespace, &queue))?;
+        let settings = api.json::<queue::Settings>(request).await?;
         queue.configure(settings.clone()).await?;
         Ok(reply(json!(settings)))
     })
@@ -147,8 +148,10 @@ async fn configure(
 
 async fn delete(State(api): State<Arc<Api>>, by: By, names: Names, headers: HeaderMap) -> Response {
     api.answer(Route::Queue, 0, async {
-        let queue = api.queue(&by, Rights::WRITE, names)?;
+        let Path((namespace, name)) = names.or(Err(Problem::BadPath))?;
+        let queue = api.managed(&by, Rights::WRITE, (&namespace, &name))?;
         check_origin(&headers)?;
+        by.audit(format_args!("DELETE {PREFIX}{namespace}/{name}"));
         queue.delete().await?;
         Ok(StatusCode::NO_CONTENT.into_response())
     })
@@ -162,10 +165,11 @@ async fn remove_group(
     headers: HeaderMap,
 ) -> Response {
     api.answer(Route::Queue, 0, async {
-        let Path((namespace, queue, group)) = names.or(Err(Problem::BadPath))?;
-        let client = api.in_namespace(&by, Rights::WRITE, &namespace)?;
+        let Path((namespace, name, group)) = names.or(Err(Problem::BadPath))?;
+        let queue = api.managed(&by, Rights::WRITE, (&namespace, &name))?;
         check_origin(&headers)?;
-        client.queue(&queue).group(&group).remove_group().await?;
+        by.audit(format_args!("DELETE {PREFIX}{namespace}/{name}/groups/{group}"));
+        queue.group(&group).remove_group().await?;
         Ok(StatusCode::NO_CONTENT.into_response())
     })
     .await
@@ -174,7 +178,7 @@ async fn remove_group(
 async fn publish(State(api): State<Arc<Api>>, by: By, names: Names, request: Request) -> Response {
     api.answer(Route::Publish, declared_bytes(request.headers()).unwrap_or(0), async {
         let queue = api.queue(&by, Rights::WRITE, names)?;
-        let (Publish { messages }, _share) = api.json(request).await?;
+        let Publish { messages } = api.json(request).await?;
         let messages: Vec<_> = messages.into_iter().map(Outgoing::message).collect::<Result<_, _>>()?;
         messages.iter().try_for_each(|it| api.limits.check_value(&it.body))?;
         let shown = |it: queue::Published| json!({ "id": it.id.to_string(), "is_duplicate": it.is_duplicate });
@@ -191,10 +195,11 @@ async fn receive(
     request: Request,
 ) -> Response {
     let received = async {
-        let Path((namespace, queue)) = names.or(Err(Problem::BadPath))?;
+        let Path((namespace, name)) = names.or(Err(Problem::BadPath))?;
         let rights = Rights::READ | Rights::WRITE;
-        let queue = api.in_namespace(&by, rights, &namespace)?.queue(&queue);
-        let (Wanted { group, count, visibility_ms, wait_ms }, _) = api.json(request).await?;
+        by.require_on(rights, &namespace, name.as_bytes())?;
+        let queue = api.client_in(&namespace)?.queue(&name);
+        let Wanted { group, count, visibility_ms, wait_ms } = api.json(request).await?;
         let receive = Receive {
             count: within("count", count.unwrap_or(1), 1, BATCH_MAX)?,
             visibility: visibility_ms
@@ -204,7 +209,7 @@ async fn receive(
             wait: Duration::from_millis(within("wait_ms", wait_ms, 0, WAIT_MS_MAX)?),
         };
         let stopped = async { _ = stop.wait_for(|stops| *stops).await };
-        let may_go_on = || by.still_has(rights, &namespace);
+        let may_go_on = || by.still_has_on(rights, &namespace, name.as_bytes());
         Ok(messages(in_group(queue, group).receive_until(receive, stopped, may_go_on).await?))
     };
     // The wait is no latency, so it is not timed.
@@ -220,8 +225,7 @@ async fn settle(
 ) -> Response {
     api.answer(Route::Settle, 0, async {
         let queue = api.queue(&by, Rights::READ | Rights::WRITE, names)?;
-        let (Settle { group, receipts, delay_ms, visibility_ms }, _share) =
-            api.json(request).await?;
+        let Settle { group, receipts, delay_ms, visibility_ms } = api.json(request).await?;
         let verdict = match (verb, delay_ms, visibility_ms) {
             ("ack", None, None) => Verdict::Ack,
             ("reject", None, None) => Verdict::Reject,
@@ -258,7 +262,7 @@ async fn peek(
 async fn redrive(State(api): State<Arc<Api>>, by: By, names: Names, request: Request) -> Response {
     api.answer(Route::Queue, 0, async {
         let queue = api.queue(&by, Rights::READ | Rights::WRITE, names)?;
-        let (Redrive { group, count, discard }, _share) = api.json(request).await?;
+        let Redrive { group, count, discard } = api.json(request).await?;
         let (queue, count) = (in_group(queue, group), count.unwrap_or(u64::MAX));
         let count =
             if discard { queue.discard_dead(count).await } else { queue.redrive(count).await }?;
@@ -268,28 +272,38 @@ async fn redrive(State(api): State<Arc<Api>>, by: By, names: Names, request: Req
 }
 
 impl Api {
-    fn in_namespace(&self, by: &By, rights: Rights, name: &str) -> Result<KvClient, Problem> {
-        by.require(rights, name)?;
-        self.client_in(name)
-    }
-
     fn queue(&self, by: &By, rights: Rights, names: Names) -> Result<Queue, Problem> {
         let Path((namespace, queue)) = names.or(Err(Problem::BadPath))?;
-        Ok(self.in_namespace(by, rights, &namespace)?.queue(&queue))
+        by.require_on(rights, &namespace, queue.as_bytes())?;
+        Ok(self.client_in(&namespace)?.queue(&queue))
+    }
+
+    /// A queue that is to be configured or deleted. That takes `rights` in its whole namespace, or those and `operate` on its name.
+    fn managed(
+        &self,
+        by: &By,
+        rights: Rights,
+        (namespace, queue): (&str, &str),
+    ) -> Result<Queue, Problem> {
+        if !by.has(rights, namespace) {
+            by.require_on(rights, namespace, queue.as_bytes())?;
+            by.require_on(Rights::OPERATE, namespace, queue.as_bytes())?;
+        }
+        Ok(self.client_in(namespace)?.queue(queue))
     }
 
     /// Reads the body of a request. An empty one counts as `{}`.
-    async fn json<T: DeserializeOwned>(&self, request: Request) -> Result<(T, Share), Problem> {
+    async fn json<T: DeserializeOwned>(&self, request: Request) -> Result<T, Problem> {
         let (parts, body) = request.into_parts();
         check_origin(&parts.headers)?;
         if parts.uri.query().is_some() {
             return Err(bad("this route takes JSON in the body, and no query"));
         }
         let is_empty = body.is_end_stream().then_some(0);
-        let (bytes, share) =
+        let bytes =
             self.body(declared_bytes(&parts.headers).or(is_empty), body, REQUEST_BYTES_MAX).await?;
         let read = serde_json::from_slice(if bytes.is_empty() { b"{}" } else { &bytes });
-        Ok((read.map_err(|why| bad(format!("the body: {:.300}", why.to_string())))?, share))
+        read.map_err(|why| bad(format!("the body: {:.300}", why.to_string())))
     }
 }
 

@@ -17,7 +17,6 @@ use peer_ring::admin::is_cross_origin;
 use peer_ring::security::Rights;
 use peer_ring_core::failure::{Failure, SizeOf};
 use peer_ring_core::record::Version;
-use peer_ring_fronts::budget::{Budget, NoRoom, Share};
 use peer_ring_fronts::class::{Class, Outcome};
 use peer_ring_fronts::metrics::{CountedCommand, Metrics};
 use peer_ring_fronts::{HttpError, Limits, Requester, read_body};
@@ -43,7 +42,6 @@ pub(super) struct Api {
     pub limits: Limits,
     pub body_timeout: Duration,
     pub metrics: Arc<Metrics>,
-    pub budget: Arc<Budget>,
 }
 
 /// Who sends a request, as the guard has found.
@@ -148,7 +146,7 @@ async fn write(State(api): State<Arc<Api>>, by: By, request: Request) -> Respons
         let client = api.client_of(&target, query, "w")?;
         check_origin(&parts.headers)?;
         let guards = Guards::read(&parts.method, &parts.headers)?;
-        let (value, _share) = api.body(declared, body, api.limits.value_bytes_max.into()).await?;
+        let value = api.body(declared, body, api.limits.value_bytes_max.into()).await?;
         if value.starts_with(&MARK) {
             return Err(Problem::Unmet(Unmet::Reserved));
         }
@@ -184,7 +182,7 @@ async fn post(State(api): State<Arc<Api>>, by: By, request: Request) -> Response
         let client = api.client_of(&target, query, "w")?;
         check_origin(&parts.headers)?;
         let guards = Guards::read(&parts.method, &parts.headers)?;
-        let (value, _share) = api.body(declared, body, api.limits.value_bytes_max.into()).await?;
+        let value = api.body(declared, body, api.limits.value_bytes_max.into()).await?;
         let named = change::named(&uri, value, client.expiry(query.ttl))?;
         if levels::applies(&client, query, &parts.headers)? {
             let verb = unguarded(&guards, Verb::Change(named.into()))?;
@@ -219,6 +217,7 @@ async fn list(State(api): State<Arc<Api>>, by: By, uri: Uri) -> Response {
     api.answer(Route::List, 0, async {
         let (target, query) =
             api.asked((&by, Rights::READ), &uri, &HeaderMap::new(), &["after", "limit"])?;
+        by.require(Rights::READ, &target.namespace)?;
         let client = api.client_in(&target.namespace)?;
         let from = query.after.unwrap_or(Cursor::START);
         let listed = client.keys(from, query.limit.unwrap_or(KEYS)).await?;
@@ -263,7 +262,7 @@ impl Api {
         )
     }
 
-    /// Parses a request, and checks that its sender has `rights` in its namespace.
+    /// Parses a request, and checks that its sender has `rights` on its key.
     fn asked(
         &self,
         (by, rights): (&Requester, Rights),
@@ -272,7 +271,7 @@ impl Api {
         known: &[&str],
     ) -> Result<(Target, Query), Problem> {
         let target = Target::read(uri, headers)?;
-        by.require(rights, &target.namespace)?;
+        by.require_on(rights, &target.namespace, &target.key)?;
         self.limits.check_key(&target.key)?;
         Ok((target, Query::read(uri.query(), known)?))
     }
@@ -295,23 +294,19 @@ impl Api {
         Ok(client.replicas(query.n).quorum(query.q))
     }
 
-    /// Reads a request body of `declared` bytes. Returns it with its share of the memory budget.
+    /// Reads a request body of `declared` bytes.
     pub(super) async fn body(
         &self,
         declared: Option<u64>,
         body: Body,
         bytes_max: u64,
-    ) -> Result<(Bytes, Share), Problem> {
+    ) -> Result<Bytes, Problem> {
         let too_large = |bytes| Failure::TooLarge { what: SizeOf::Value, bytes, bytes_max };
-        // A body of undeclared length is assumed to have the maximum size.
-        let expected = declared.unwrap_or(bytes_max);
-        if expected > bytes_max {
-            return Err(too_large(expected).into());
+        if let Some(declared) = declared.filter(|it| *it > bytes_max) {
+            return Err(too_large(declared).into());
         }
-        let mut share = self.budget.share();
-        share.resize(in_memory(expected)).map_err(|NoRoom| Failure::Overloaded)?;
         match read_body(body, in_memory(bytes_max), self.body_timeout).await {
-            Ok(value) => Ok((value, share)),
+            Ok(value) => Ok(value),
             // The body is cut off one byte past the limit.
             Err(it) if it.status == StatusCode::PAYLOAD_TOO_LARGE => {
                 Err(too_large(bytes_max + 1).into())

@@ -78,8 +78,15 @@ fn rules(user: &User, namespace: &str) -> String {
     let named =
         [(Rights::READ, " +@read"), (Rights::WRITE, " +@write"), (Rights::OPERATE, " +@admin")];
     let held: String = named.iter().filter(|it| rights.contains(it.0)).map(|it| it.1).collect();
+    // Each grant on a prefix is a selector.
+    let selectors = user.grants().iter().filter_map(|grant| {
+        let prefix = grant.prefix_in(namespace).filter(|it| !it.is_empty())?;
+        let held = named.iter().take(2).filter(|it| grant.rights.contains(it.0));
+        Some(format!(" (~{prefix}*{})", held.map(|it| it.1).collect::<String>()))
+    });
+    let selectors: String = selectors.collect();
     match rights {
         Rights::ALL => format!("user {} {state} ~* &* +@all", user.name()),
-        _ => format!("user {} {state} ~* &* -@all +@connection{held}", user.name()),
+        _ => format!("user {} {state} ~* &* -@all +@connection{held}{selectors}", user.name()),
     }
 }

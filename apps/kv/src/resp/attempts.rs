@@ -60,6 +60,10 @@ impl Attempts {
         })
     }
 
+    pub fn keys(&self) -> impl Iterator<Item = &Bytes> {
+        self.whole.keys()
+    }
+
     /// Enters it among the node's waiters.
     pub fn waiter(&self, handle: &Handle<Kv>) -> Waiter {
         let turn = match self.read() {

@@ -81,6 +81,7 @@ impl connection::Session for Session<SessionPort> {
     async fn perform(&mut self, work: Work) -> bool {
         match work {
             Work::Info(request) => self.serve_info(&request).await,
+            Work::LogIn(row, request) => return Box::pin(self.log_in(row, &request)).await,
             Work::Track(tracking) => self.track(*tracking).await,
             Work::OnLevel(row, request) => {
                 let (client, since) = (KvClient::new(self.node().handle.clone()), Instant::now());
@@ -109,7 +110,7 @@ impl connection::Session for Session<SessionPort> {
                 .map_or_else(|it| may_pass(it) && !it.may_have_happened(), Option::is_none);
             if let Some(waiter) = waiter.as_ref().filter(|_| goes_on) {
                 match connection.wait(|| waiter.woken(), deadline, stopping.as_mut()).await? {
-                    WaitEnd::Woken if connection.session.may_go_on() => continue,
+                    WaitEnd::Woken if connection.session.may_go_on(&attempts) => continue,
                     WaitEnd::Woken => {
                         return Err(CloseReason::Dropped("its user is gone or has lost a right"));
                     }
@@ -147,6 +148,10 @@ impl connection::Session for Session<SessionPort> {
 
     fn prepared_bytes(&self) -> usize {
         self.transaction_bytes()
+    }
+
+    fn inflight_bytes(&self) -> usize {
+        self.asking.flow.request_bytes()
     }
 
     fn is_overfull(&self) -> bool {

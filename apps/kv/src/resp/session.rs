@@ -98,6 +98,8 @@ pub(super) enum Work {
     Info(Request),
     /// Pass this request to [`Session::serve`].
     OnLevel(&'static Row, Box<LevelRequest>),
+    /// Pass this `AUTH` or `HELLO` to [`Session::log_in`].
+    LogIn(&'static Row, Request),
     /// Pass this to [`Session::track`].
     Track(Box<Tracking>),
 }
@@ -224,7 +226,7 @@ impl<N: SessionNode> Session<N> {
             return NextAction::Wait(request);
         }
         let need = row.need(&request);
-        if let Err(refusal) = self.state.access.check(&row.spec, need) {
+        if let Err(refusal) = self.state.access.check(&row.spec, need, &request) {
             self.refuse(row.index, &refusal.into());
             return NextAction::Go;
         }
@@ -262,7 +264,7 @@ impl<N: SessionNode> Session<N> {
     /// Checks that the client may run a request.
     #[inline]
     fn check_access(&self, row: &'static Row, request: &Request) -> Result<(), RequestRefusal> {
-        Ok(self.state.access.check(&row.spec, row.need(request))?)
+        Ok(self.state.access.check(&row.spec, row.need(request), request)?)
     }
 
     fn terms(&self) -> ParseContext<'_> {

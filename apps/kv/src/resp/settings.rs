@@ -52,12 +52,20 @@ pub(super) fn write_config(
     if request.count() < 3 {
         return Err(Refusal::WrongArity { command: "config|get" }.into());
     }
-    let asked =
-        settings(front, namespace, memory_bytes_max).into_iter().filter_map(|(name, value)| {
-            let mut patterns = request.iter().skip(2);
-            patterns.find_map(|pattern| named(name, pattern)).map(|name| (name, value))
-        });
-    let asked: Vec<_> = asked.collect();
+    let (mut asked, mut left) = (Vec::new(), glob::NAME_COMPARISONS_MAX);
+    let patterns = Vec::from_iter(request.iter().skip(2).map(|it| (it, it.to_ascii_lowercase())));
+    for (name, value) in settings(front, namespace, memory_bytes_max) {
+        for (given, pattern) in &patterns {
+            if glob::matches_within(pattern, name.as_bytes(), &mut left).map_err(Refusal::from)? {
+                // A literal name keeps the client's spelling.
+                asked.push((
+                    if pattern == name.as_bytes() { *given } else { name.as_bytes() },
+                    value,
+                ));
+                break;
+            }
+        }
+    }
     writer.map(asked.len());
     for (name, value) in asked {
         writer.bulk(name);
@@ -68,14 +76,6 @@ pub(super) fn write_config(
 
 fn is_about_events(request: &Request) -> bool {
     request.get(2).is_some_and(|name| name.eq_ignore_ascii_case(events::NAME.as_bytes()))
-}
-
-/// The name to report if `pattern` matches the setting. A literal name keeps the client's spelling.
-fn named<'a>(name: &'static str, pattern: &'a [u8]) -> Option<&'a [u8]> {
-    if pattern.eq_ignore_ascii_case(name.as_bytes()) {
-        return Some(pattern);
-    }
-    glob::matches(&pattern.to_ascii_lowercase(), name.as_bytes()).then_some(name.as_bytes())
 }
 
 /// The Redis settings that apply here, by name.

@@ -76,10 +76,7 @@ impl Subscribers {
             if planted!("slow-subscriber-is-skipped") {
                 return;
             }
-            self.queued_bytes -= std::mem::take(&mut subscriber.bytes);
-            (subscriber.queue, subscriber.is_dropped) = (VecDeque::new(), true);
-            self.dropped.push(id);
-            return out.push(Out::Dropped(id));
+            return self.give_up(id, out);
         }
         if subscriber.queue.is_empty() {
             out.push(Out::Wake(id));
@@ -87,6 +84,18 @@ impl Subscribers {
         subscriber.bytes += delivery.bytes();
         self.queued_bytes += delivery.bytes();
         subscriber.queue.push_back(delivery);
+    }
+
+    /// Drops a subscriber that cannot be given a message, so that it does not just miss it.
+    #[cold]
+    pub fn give_up(&mut self, id: SubscriberId, out: &mut Outbox<Out>) {
+        let subscriber = &mut self.all[id.0];
+        if !std::mem::replace(&mut subscriber.is_dropped, true) {
+            self.queued_bytes -= std::mem::take(&mut subscriber.bytes);
+            subscriber.queue = VecDeque::new();
+            self.dropped.push(id);
+            out.push(Out::Dropped(id));
+        }
     }
 
     /// Queues a gap for each subscriber that wants them, unless one is the last that waits for it.

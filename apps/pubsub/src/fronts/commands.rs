@@ -7,6 +7,7 @@ use peer_ring::security::Rights;
 use peer_ring_fronts::resp::flags::Flags;
 use peer_ring_fronts::{CommandSpec, Deferred, RedisCommand, Replies, Request, Value, glob};
 
+use super::beginning;
 use super::subscriber::RedisSubscriber;
 use crate::hub::Hub;
 use crate::message::{Filter, Refusal, Space};
@@ -89,6 +90,10 @@ impl RedisCommand for Publish {
         CommandSpec::new(self.name, 3).with_summary("Sends a message to a channel's subscribers.")
     }
 
+    fn is_allowed_by(&self, request: &Request, has: &dyn Fn(&[u8]) -> bool) -> bool {
+        request.get(1).is_some_and(has)
+    }
+
     fn defer(&self, request: &Request) -> Result<Deferred, String> {
         let (space, topic, payload) = self.message(request).map_err(|it| it.1)?;
         let count = self.pubsub.0.look(|hub| hub.receivers_of((space, topic, payload)));
@@ -135,6 +140,11 @@ impl RedisCommand for Subscribe {
 
     fn rights(&self) -> Rights {
         Rights::READ
+    }
+
+    fn is_allowed_by(&self, request: &Request, has: &dyn Fn(&[u8]) -> bool) -> bool {
+        let is_allowed = |name| has(&beginning(name, self.is_pattern));
+        self.is_end || request.iter().skip(1).all(is_allowed)
     }
 
     fn is_for_subscribers(&self) -> bool {
@@ -205,9 +215,11 @@ fn inspect(hub: &Hub, request: &Request) -> Result<Value, String> {
         ("channels" | "shardchannels", 2 | 3) => {
             let pattern = request.get(2).unwrap_or(b"*");
             Filter::pattern(pattern).check().map_err(|why| why.to_string())?;
-            let all =
-                hub.interests(space, false).filter(|(it, _)| glob::matches(pattern, &it.name));
-            Value::Array(all.map(|(it, _)| bulk(&it.name)).collect())
+            let all = hub.interests(space, false).map(|(it, _)| it.name);
+            let all = glob::matching(pattern, all, |name| name, glob::COMPARISONS_MAX);
+            Value::Array(
+                all.map_err(|why| why.to_string())?.iter().map(|name| bulk(name)).collect(),
+            )
         }
         ("numsub" | "shardnumsub", _) => {
             let count =

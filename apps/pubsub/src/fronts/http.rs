@@ -28,6 +28,7 @@ use peer_ring_kv::fronts::Requester;
 use percent_encoding::percent_decode_str;
 use serde_json::{Value, json};
 
+use super::beginning;
 use crate::hub::service::NAME;
 use crate::message::{Filter, Refusal};
 use crate::node::PubSub;
@@ -50,19 +51,27 @@ pub(super) fn router(pubsub: PubSub) -> Router {
 
 async fn publish(
     State(pubsub): State<PubSub>,
+    Extension(by): Extension<Requester>,
     uri: Uri,
     body: Body,
 ) -> Result<Json<Value>, Problem> {
+    let topic = after(TOPICS, &uri);
+    by.require_on(Rights::WRITE, NAME, &topic)?;
     parameters(&uri, &[])?;
     let bytes_max = pubsub.0.settings.message_bytes_max;
     let body = read_body(body, bytes_max, BODY_WITHIN).await.map_err(|it| match it.status {
         StatusCode::PAYLOAD_TOO_LARGE => Refusal::TooLarge(bytes_max).into(),
         _ => Problem::NoBody,
     })?;
-    Ok(Json(json!({ "receivers": pubsub.publish(after(TOPICS, &uri), body).await? })))
+    Ok(Json(json!({ "receivers": pubsub.publish(topic, body).await? })))
 }
 
-async fn list(State(pubsub): State<PubSub>, uri: Uri) -> Result<Json<Value>, Problem> {
+async fn list(
+    State(pubsub): State<PubSub>,
+    Extension(by): Extension<Requester>,
+    uri: Uri,
+) -> Result<Json<Value>, Problem> {
+    by.require(Rights::READ, NAME)?;
     parameters(&uri, &[])?;
     let shown = |(filter, count): (Filter, u64)| {
         let mut shown = json!({ "subscribers": count });
@@ -104,9 +113,15 @@ async fn subscribe(
     by: Requester,
     filters: Vec<Filter>,
 ) -> Result<Response, Problem> {
+    let names = Vec::from_iter(filters.iter().map(|it| beginning(&it.name, it.is_pattern)));
+    names.iter().try_for_each(|name| by.require_on(Rights::READ, NAME, name))?;
     let mut subscription = pubsub.subscribe(filters).await?;
     subscription.report_gaps();
-    Ok(events::respond(subscription, move || by.still_has(Rights::READ, NAME)))
+    let is_allowed = move || {
+        by.still_has(Rights::READ, NAME)
+            || names.iter().all(|name| by.still_has_on(Rights::READ, NAME, name))
+    };
+    Ok(events::respond(subscription, is_allowed))
 }
 
 async fn watch(
@@ -116,10 +131,6 @@ async fn watch(
     uri: Uri,
 ) -> Result<Response, Problem> {
     let name = String::from_utf8_lossy(&after(WATCH, &uri)).into_owned();
-    if let Some(refusal) = by.refusal(Rights::READ, &name) {
-        return Ok(refusal);
-    }
-    let namespace = find(&pubsub, &name)?;
     let given = parameters(&uri, &["key", "prefix", "after", "values"])?;
     let one = |name: &str| match given.iter().filter(|it| it.0 == name).collect::<Vec<_>>()[..] {
         [] => Ok(None),
@@ -135,6 +146,10 @@ async fn watch(
             ));
         }
     };
+    let keys = watch.keys.key.clone();
+    by.require_on(Rights::READ, NAME, &keys)?;
+    by.require_on(Rights::READ, &name, &keys)?;
+    let namespace = find(&pubsub, &name)?;
     let mut watch = match one("values")?.as_deref() {
         None | Some(b"true") => watch.within(namespace),
         Some(b"false") => watch.within(namespace).without_values(),
@@ -152,7 +167,8 @@ async fn watch(
             }
         });
     }
-    let is_allowed = move || [NAME, &name].into_iter().all(|it| by.still_has(Rights::READ, it));
+    let is_allowed =
+        move || [NAME, &name].into_iter().all(|it| by.still_has_on(Rights::READ, it, &keys));
     Ok(events::respond(pubsub.watch(watch).await?, is_allowed))
 }
 

@@ -12,8 +12,11 @@ use peer_ring_kv::resp::request::Request;
 use super::commands::{Refused, Subscribe};
 use super::keyspace::{Feed, FeedUse};
 use super::notice::Notice;
-use crate::message::{Delivery, Filter, Space};
+use crate::message::{Delivery, Filter, Message, Space};
 use crate::node::Subscription;
+
+/// A larger message is written in pieces of this size. So its subscribers share one copy, however slow they are.
+const PIECE_BYTES: usize = 32 << 10;
 
 /// How the channels of keyspace notifications begin.
 const KEYSPACE: &[u8] = b"__key";
@@ -28,6 +31,8 @@ pub(super) struct RedisSubscriber {
     keyspace_count: usize,
     notified: Option<FeedUse>,
     tracked: Option<FeedUse>,
+    /// A message that is half written, and how many bytes of it are.
+    unfinished: Option<(Message, usize)>,
 }
 
 impl RedisSubscriber {
@@ -42,6 +47,7 @@ impl RedisSubscriber {
             keyspace_count: 0,
             notified: None,
             tracked: None,
+            unfinished: None,
         }
     }
 
@@ -74,7 +80,7 @@ impl RedisSubscriber {
             if is_end {
                 // What was published before comes before the reply.
                 self.subscription.take_all(hub);
-                self.write_taken(writer);
+                self.write_taken(writer, usize::MAX);
             }
             if filters.is_empty() {
                 let own =
@@ -132,8 +138,9 @@ impl RedisSubscriber {
         self.subscription.shared.sync().await;
     }
 
-    fn write_taken(&mut self, writer: &mut Writer<'_>) {
-        for Delivery { message, pattern } in self.subscription.taken.drain(..) {
+    /// Writes the messages that it has taken, up to the first of over `whole_bytes_max`, which it only begins.
+    fn write_taken(&mut self, writer: &mut Writer<'_>, whole_bytes_max: usize) {
+        while let Some(Delivery { message, pattern }) = self.subscription.taken.pop_front() {
             let (space, topic, payload) = message.parts();
             if space == Space::Invalidations {
                 if writer.protocol() == Protocol::Resp3 || self.counts != [0; 3] {
@@ -150,8 +157,19 @@ impl RedisSubscriber {
                 None => writer.bulk(b"message"),
             }
             writer.bulk(topic);
+            if payload.len() > whole_bytes_max {
+                writer.begin_bulk(payload.len());
+                return self.write_piece(message, 0, writer);
+            }
             writer.bulk(payload);
         }
+    }
+
+    fn write_piece(&mut self, message: Message, written: usize, writer: &mut Writer<'_>) {
+        let end = message.payload().len().min(written + PIECE_BYTES);
+        let is_last = end == message.payload().len();
+        writer.piece(&message.payload()[written..end], is_last);
+        self.unfinished = (!is_last).then_some((message, end));
     }
 }
 
@@ -169,13 +187,23 @@ impl Subscriber for RedisSubscriber {
         let signal = &self.subscription.signal;
         match signal.is_dropped.load(Ordering::Acquire) {
             true => Err("it does not read its messages"),
+            false if self.unfinished.is_some() || !self.subscription.taken.is_empty() => Ok(true),
             false => Ok(signal.is_ready.load(Ordering::Acquire)),
         }
     }
 
     fn write_pushes(&mut self, writer: &mut Writer<'_>) {
-        self.subscription.take();
-        self.write_taken(writer);
+        if let Some((message, written)) = self.unfinished.take() {
+            return self.write_piece(message, written, writer);
+        }
+        if self.subscription.taken.is_empty() {
+            self.subscription.take();
+        }
+        self.write_taken(writer, PIECE_BYTES);
+    }
+
+    fn is_amid_push(&self) -> bool {
+        self.unfinished.is_some()
     }
 
     fn subscriptions(&self) -> [usize; 3] {

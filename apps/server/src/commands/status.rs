@@ -91,6 +91,8 @@ struct StatusRow {
     certificate_expires_at: Option<u64>,
     /// Whether a file of certificates or users failed to reload.
     has_invalid_files: bool,
+    /// Whether it has no users, and listens beyond loopback.
+    is_open_to_all: bool,
     /// Whether its ring lacks the feature level of its release.
     is_unfinalized: bool,
     /// The wire protocol versions in use with peers, oldest first.
@@ -208,6 +210,7 @@ async fn ask(node: NodeClient<'_>) -> Result<StatusRow, CommandFailure> {
         certificate_expires_at: Some(count("peer_ring_certificate_expires_at_seconds"))
             .filter(|at| *at > 0),
         is_unfinalized: count("peer_ring_upgrade_unfinalized") > 0,
+        is_open_to_all: count("peer_ring_ports_without_users") > 0,
         has_invalid_files: count("peer_ring_security_files_invalid") > 0,
         wire: values(&metrics.body, "peer_ring_link_wire_version"),
     })
@@ -271,6 +274,11 @@ impl StatusRow {
         if self.is_unfinalized {
             lines.push(format!(
                 "upgrade: not final at {address}; once no rollback is wanted, run `peer-ring ring finalize`"
+            ));
+        }
+        if self.is_open_to_all {
+            lines.push(format!(
+                "no users: {address} listens beyond loopback, and gives everybody every right; set users.file"
             ));
         }
         if self.has_invalid_files {
@@ -388,6 +396,7 @@ peer_ring_link_wire_version{peer=\"n3\",lane=\"foreground\"} 1
             address: "h:1".to_owned(),
             is_ready: false,
             stuck: None,
+            is_open_to_all: false,
             reason: reason(r#"{"ready": false, "reason": "12 replicas are being filled"}"#),
             cluster: "dev".to_owned(),
             epoch: 1,

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use peer_ring::Options;
 use serde::{Deserialize, Serialize};
 
 use super::block::Block;
@@ -31,7 +32,7 @@ pub enum WhenFullSetting {
 }
 
 /// A node's persistence settings.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct DataSection {
     /// The directory in which the node persists its records and its votes on the ring. Without one,
@@ -48,6 +49,21 @@ pub struct DataSection {
     /// The memory that records may take. If unset, it follows from the memory of the machine or of the
     /// control group.
     pub memory_bytes_max: Option<u64>,
+    /// How much of that one of several apps may take, in percent. It does not bind the store.
+    pub app_percent_max: u8,
+}
+
+impl Default for DataSection {
+    fn default() -> Self {
+        Self {
+            directory: None,
+            durability: None,
+            when_full: None,
+            cache_bytes_max: None,
+            memory_bytes_max: None,
+            app_percent_max: 50,
+        }
+    }
 }
 
 impl Block for DataSection {
@@ -55,6 +71,9 @@ impl Block for DataSection {
         if self.memory_bytes_max.is_some_and(|it| it <= self.cache_bytes_max.unwrap_or(0)) {
             found
                 .add("data.memory_bytes_max", "it must be above 0, and above data.cache_bytes_max");
+        }
+        if !(1..=100).contains(&self.app_percent_max) {
+            found.add("data.app_percent_max", "it is from 1 to 100");
         }
         if self.cache_bytes_max.is_some() && self.directory.is_none() {
             found.add("data.cache_bytes_max", "there is no data.directory to read values from");
@@ -77,7 +96,11 @@ impl Block for DataSection {
     }
 
     fn reloaded(&self) -> &'static [&'static str] {
-        &["data.memory_bytes_max"]
+        &["data.memory_bytes_max", "data.app_percent_max"]
+    }
+
+    fn apply(&self, options: &mut Options) {
+        options.app_percent_max = self.app_percent_max;
     }
 }
 

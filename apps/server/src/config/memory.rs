@@ -107,13 +107,13 @@ pub fn of_machine() -> Option<u64> {
 
 /// The maximum total memory that requests can hold.
 fn bounds(config: &NodeConfig) -> u64 {
-    let fronts = [config.listen.resp, config.listen.http].iter().flatten().count() as u64;
     let peers = config.ring.bootstrap_expect.unwrap_or(1).saturating_sub(1) as u64;
     let shards = u64::from(config.shards());
     let links = &config.links;
     let queued = links.queue_bytes_max.saturating_add(links.large_queue_bytes_max);
     [
-        fronts.saturating_mul(config.fronts.limits.memory_bytes_max.into()),
+        // Replies may take as much again.
+        2 * u64::from(config.fronts.limits.memory_bytes_max),
         shards.saturating_mul(config.requests.inflight_bytes_max as u64),
         (LINKS_PER_PEER * peers).saturating_mul(queued as u64),
     ]
@@ -132,10 +132,11 @@ pub fn limit() -> Option<u64> {
 fn limit_of(groups: &str, root: &Path) -> Option<u64> {
     let limits = groups.lines().filter_map(|line| {
         let (kinds, group) = line.split_once(':')?.1.split_once(':')?;
-        let (root, file) = match kinds {
-            "" => (root.to_owned(), "memory.max"),
+        let (root, files): (_, &[_]) = match kinds {
+            // Beyond `memory.high`, a process without swap is all but stopped.
+            "" => (root.to_owned(), &["memory.max", "memory.high"]),
             _ if kinds.split(',').any(|kind| kind == "memory") => {
-                (root.join("memory"), "memory.limit_in_bytes")
+                (root.join("memory"), &["memory.limit_in_bytes"])
             }
             _ => return None,
         };
@@ -143,7 +144,8 @@ fn limit_of(groups: &str, root: &Path) -> Option<u64> {
         // The process's own group and all its ancestors apply. In a container, the path may be the
         // host's, and then only the root exists.
         let above = own.ancestors().take_while(|path| path.starts_with(&root));
-        let limits = above.filter_map(|path| fs::read_to_string(path.join(file)).ok());
+        let paths = above.flat_map(|path| files.iter().map(move |file| path.join(file)));
+        let limits = paths.filter_map(|path| fs::read_to_string(path).ok());
         limits.filter_map(|limit| limit.trim().parse().ok()).min()
     });
     limits.min()
@@ -211,6 +213,8 @@ mod tests {
         assert_eq!(limit("0::/a\n"), None);
         write("a/b/memory.max", "3000\n");
         assert_eq!(limit("0::/a/b\n"), Some(3_000));
+        write("a/memory.high", "2500\n");
+        assert_eq!(limit("0::/a/b\n"), Some(2_500));
     }
 
     #[test]

@@ -4,6 +4,8 @@
 
 use std::time::Duration;
 
+use peer_ring::Options;
+use peer_ring_core::work::STEPS_MAX;
 use peer_ring_core::{coordinator, millis};
 use serde::{Deserialize, Serialize};
 
@@ -25,6 +27,8 @@ pub struct RequestsSection {
     pub hedge_after_min_ms: u64,
     /// The maximum delay before a read is also sent to a spare replica.
     pub hedge_after_max_ms: u64,
+    /// The most work of one command, transaction or script.
+    pub steps_max: u64,
 }
 
 impl RequestsSection {
@@ -45,6 +49,9 @@ impl Block for RequestsSection {
         found.wait("requests.timeout_ms", self.timeout_ms);
         found.positive("requests.inflight_max", self.inflight_max);
         found.positive("requests.inflight_bytes_max", self.inflight_bytes_max);
+        if self.steps_max < STEPS_MAX {
+            found.add("requests.steps_max", format!("it must be at least {STEPS_MAX}"));
+        }
         found.at_least(
             ("requests.hedge_after_min_ms", self.hedge_after_min_ms),
             ("requests.hedge_after_max_ms", self.hedge_after_max_ms),
@@ -54,6 +61,10 @@ impl Block for RequestsSection {
     fn reloaded(&self) -> &'static [&'static str] {
         &["requests"]
     }
+
+    fn apply(&self, options: &mut Options) {
+        options.steps_max = self.steps_max;
+    }
 }
 
 impl Default for RequestsSection {
@@ -61,6 +72,7 @@ impl Default for RequestsSection {
         let bounds = coordinator::Settings::default();
         Self {
             timeout_ms: 2_000,
+            steps_max: STEPS_MAX,
             inflight_max: bounds.inflight_max,
             inflight_bytes_max: bounds.inflight_bytes_max,
             hedge_after_min_ms: millis::of(bounds.hedge_after_min),

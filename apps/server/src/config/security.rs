@@ -148,7 +148,7 @@ impl LoadedSecurity {
         let mut found = Vec::from_iter(flaw);
         let exists = |name: &str| name == EVERY_NAMESPACE || config.has_rights_in(name);
         for user in self.fronts.users.current().iter() {
-            for grant in user.grants().iter().filter(|it| !exists(&it.namespace)) {
+            for grant in user.grants().iter().filter(|it| !exists(it.scope().0)) {
                 let problem = format!(
                     "{} has {grant}, but there is no such namespace in this file",
                     user.name()

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -9,6 +10,7 @@ use thiserror::Error;
 
 use crate::app::{Answers, App, Grant, Plan, Reconcile, Records, table_key};
 use crate::backup::split_gate_key;
+use crate::buffers::Budget;
 use crate::codec::Undecodable;
 use crate::entry::{Entry, RecordLimits};
 use crate::id::{AppId, NamespaceId};
@@ -313,6 +315,8 @@ pub struct Apps {
     /// Their [`App::ANNOUNCED`] and [`App::ANNOUNCED_VALUES`].
     announced: Vec<[Option<&'static [u8]>; 2]>,
     record_limits: RecordLimits,
+    /// All clones share it.
+    buffers: Arc<Budget>,
 }
 
 impl Apps {
@@ -331,6 +335,13 @@ impl Apps {
 
     pub(crate) fn record_limits(&self) -> RecordLimits {
         self.record_limits
+    }
+
+    /// The memory for the buffers of their node.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn buffers(&self) -> &Arc<Budget> {
+        &self.buffers
     }
 
     /// The union of all apps' [`App::replica_counts`].
@@ -421,6 +432,18 @@ impl Apps {
             }
         }
         all
+    }
+
+    /// The table prefixes of the apps that get only a [share](crate::options::Options::app_percent_max) of memory.
+    pub(crate) fn with_shares(&self) -> impl Iterator<Item = Vec<u8>> {
+        let has_share = |app: &dyn ErasedApp| {
+            app.quotas().is_empty()
+                && app.cache_prefixes().is_empty()
+                && app.definitions().is_empty()
+        };
+        let apps =
+            self.each.iter().filter(move |(_, app)| self.each.len() > 1 && has_share(app.as_ref()));
+        apps.map(|(id, _)| table_key(*id, b"").into())
     }
 
     /// The name of an app that has no [`App::POSITION`], if there is one.
@@ -654,7 +677,8 @@ impl Apps {
 impl Clone for Apps {
     fn clone(&self) -> Self {
         let each = self.each.iter().map(|(id, app)| (*id, app.fork())).collect();
-        Self { each, announced: self.announced.clone(), record_limits: self.record_limits }
+        let (announced, buffers) = (self.announced.clone(), Arc::clone(&self.buffers));
+        Self { each, announced, record_limits: self.record_limits, buffers }
     }
 }
 

@@ -13,6 +13,7 @@ pub(super) mod siblings;
 use std::cell::{Cell, RefCell};
 use std::ops::RangeInclusive;
 use std::panic::resume_unwind;
+use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 use serde::Serialize;
@@ -31,6 +32,7 @@ use crate::record::{Freshness, Record, RecordRef, Version};
 use crate::table::displaced::Displaced;
 use crate::table::{CacheMiss, HeldRecord, Table};
 use crate::watermarks::{Watermark, Watermarks};
+use crate::work::{SHORT_STEPS_MAX, Turn};
 
 /// What a command is allowed to do to records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,6 +94,9 @@ pub struct Effects {
     pub(crate) uses_reserve: bool,
     /// The evicted values that caused the handler to be abandoned.
     pub(crate) miss: RefCell<Option<CacheMiss>>,
+    /// See [`Records::charge`].
+    pub(crate) steps: Cell<u64>,
+    pub(crate) turn: Arc<Turn>,
     scratch: Vec<u8>,
 }
 
@@ -114,6 +119,7 @@ impl Effects {
         self.has_misread = false;
         self.is_early = false;
         self.uses_reserve = false;
+        self.steps.set(0);
     }
 
     /// Removes and returns the read set.
@@ -229,6 +235,24 @@ impl Records<'_> {
     /// It is for commands that must add a little before much can be freed, such as taking a job off a queue.
     pub fn use_reserve(&mut self) {
         self.effects.uses_reserve = true;
+    }
+
+    /// Counts [work](crate::work), and unwinds the handler if that is too much.
+    #[doc(hidden)]
+    #[inline]
+    pub fn charge(&self, steps: u64) {
+        self.effects.steps.update(|before| before.saturating_add(steps));
+        if self.effects.steps.get() > SHORT_STEPS_MAX {
+            self.effects.turn.review(self.effects.steps.get());
+        }
+    }
+
+    /// The steps so far and their limit, for an interpreter that counts its own.
+    #[doc(hidden)]
+    #[inline]
+    #[must_use]
+    pub fn steps(&self) -> (&Cell<u64>, u64) {
+        (&self.effects.steps, self.effects.turn.steps_max())
     }
 
     /// Writes `value` under `key`, with no expiry.

@@ -9,6 +9,7 @@ use smallvec::SmallVec;
 
 use crate::actor::{Instant, Now, Outbox};
 use crate::app::{Answers, Reconcile, seen};
+use crate::buffers::{Claim, LARGE_BYTES_MIN};
 use crate::change::ReadVote;
 use crate::coordinator::op::{Again, Op, Read, ReplicaAnswer, Stage};
 use crate::coordinator::repair::{needless, stale_replicas};
@@ -171,10 +172,15 @@ impl Coordinator {
         response: Response,
         out: &mut Outbox<Out>,
     ) -> Verdict {
-        let Response::Executed { reply, seen, vote } = response else {
+        let Response::Executed { mut reply, seen, vote } = response else {
             return self.read_failed(now, op, index, id, out);
         };
-        let seat = op.seat(index);
+        let (seat, bytes) = (op.seat(index), reply.len());
+        // It may wait here for a slower owner. The local replica has taken the memory of its own reply.
+        let is_large = bytes >= LARGE_BYTES_MIN && seat != self.seat;
+        if is_large && self.apps.buffers().hold(&mut reply, bytes, Claim::Output).is_err() {
+            return Verdict::End(Err(op.refused(Refusal::Overloaded)));
+        }
         let Stage::Read(read) = &mut op.stage else {
             unreachable!("the stage was matched");
         };

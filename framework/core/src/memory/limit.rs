@@ -125,7 +125,13 @@ impl MemoryUse {
         live.max(all.saturating_sub(self.part(ALL_PERCENT_MAX)))
     }
 
-    fn part(&self, percent: u64) -> u64 {
+    /// The bytes of all records, without the values that a cache bounds.
+    #[inline]
+    pub fn bytes(&self) -> u64 {
+        self.sum.bytes
+    }
+
+    pub fn part(&self, percent: u64) -> u64 {
         self.bytes_max / 100 * percent
     }
 

@@ -22,6 +22,14 @@ pub(super) struct Quotas {
     full: Option<Arc<Groups>>,
 }
 
+/// What an app without quotas may take in one shard.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct AppShare {
+    pub bytes_max: u64,
+    /// Whether its values count. They do not if a cache bounds them.
+    pub has_values: bool,
+}
+
 struct Share {
     bytes: u64,
     bytes_max: u64,
@@ -31,7 +39,7 @@ struct Share {
 
 impl Quotas {
     /// The quotas of `apps`, of which nothing is used.
-    pub fn new(apps: &Apps, shards: u8) -> Self {
+    pub fn new(apps: &Apps, shards: u8, of_apps: Option<AppShare>) -> Self {
         let (mut quotas, caches) = (apps.quotas(), apps.cache_prefixes());
         // The caches without a quota are one more group, so that their bytes are known too.
         let has_quota = |cache: &&Bytes| {
@@ -41,6 +49,10 @@ impl Quotas {
         let prefixes: Vec<_> =
             caches.iter().filter(|it| !has_quota(it)).map(|it| it.to_vec()).collect();
         quotas.extend((!prefixes.is_empty()).then_some(Quota { prefixes, bytes_max: u64::MAX }));
+        let keys_only_from = of_apps.is_some_and(|it| !it.has_values).then_some(quotas.len());
+        if let Some(bytes_max) = of_apps.map(|it| it.bytes_max.saturating_mul(shards.into())) {
+            quotas.extend(apps.with_shares().map(|it| Quota { prefixes: vec![it], bytes_max }));
+        }
         let is_cached = |prefix: &&Vec<u8>| {
             let after = caches.partition_point(|cache| cache <= *prefix);
             after.checked_sub(1).is_some_and(|at| prefix.starts_with(&caches[at]))
@@ -51,7 +63,7 @@ impl Quotas {
             Share { bytes: 0, bytes_max: bytes_max / u64::from(shards), evicted }
         };
         let (groups, shares) = (Groups::of(quotas.iter().enumerate()), quotas.iter().map(share));
-        let (groups, shares) = (Arc::new(groups), shares.collect());
+        let (groups, shares) = (Arc::new(groups.keys_only_from(keys_only_from)), shares.collect());
         Self { quotas, groups, shares, over: BTreeSet::new(), full: None }
     }
 

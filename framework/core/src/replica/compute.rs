@@ -96,7 +96,8 @@ impl ReplicaStore {
             };
             computed.results.push(result);
             let records = computed.writes.len().max(computed.check.reads.len());
-            if bytes >= PAGE_BYTES_MAX as u64 || records >= PAGE_RECORDS_MAX {
+            let is_full = bytes >= PAGE_BYTES_MAX as u64 || records >= PAGE_RECORDS_MAX;
+            if is_full || self.effects.turn.is_full() {
                 break;
             }
         }
@@ -224,6 +225,9 @@ impl ReplicaStore {
             self.guard_cuts(now, n).inspect_err(|_| self.apps.renew(*app, &self.spare_apps))?;
         }
         let mut bytes = bytes_in(&self.effects.writes);
+        if *app != backup::APP {
+            self.hold_writes(bytes).inspect_err(|_| self.apps.renew(*app, &self.spare_apps))?;
+        }
         let seen = match wants_seen {
             true => Some(self.effects.take_seen()),
             // An acceptor that has swept this record need not look at its clock.

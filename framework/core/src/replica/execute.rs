@@ -1,11 +1,13 @@
 //! Runs an app's command on a replica's records, and stores its writes.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
 
 use bytes::Bytes;
 
 use crate::actor::{Now, Outbox};
 use crate::app::{AppPanic, Effects, ErasedApp, Grant, Records, seen};
+use crate::buffers::{Claim, LARGE_BYTES_MIN, NoRoom};
 use crate::entry::Entry;
 use crate::hlc::Stamp;
 use crate::id::AppId;
@@ -19,7 +21,9 @@ use crate::replica::{
     BUFFERED_RECORDS_MAX, ExecutedAndReplicated, Leader, NotDone, Out, ReplicaStore, Room,
 };
 use crate::table::CacheMiss;
+use crate::table::page_size::PAGE_BYTES_MAX;
 use crate::watermarks::Watermark;
+use crate::work::{self, Turn};
 
 /// A command to run, and its terms.
 pub(super) struct Run<'a> {
@@ -70,6 +74,7 @@ impl ReplicaStore {
         let probe = execute.stamp.filter(|it| it.stamp == Stamp::PROBE);
         if let Some(by) = self.effects.superseded.max(probe) {
             reached(Mark::Superseded);
+            self.effects.writes.clear();
             let response = match looked {
                 Some(_) => Response::Superseded { by, reply: Some(reply), seen },
                 None => Response::superseded(by),
@@ -88,9 +93,10 @@ impl ReplicaStore {
 
     /// Stores the writes of the command that has just run. Returns how many of them were new.
     pub(super) fn store_writes(&mut self) -> Result<usize, Refusal> {
-        let writes = std::mem::take(&mut self.effects.writes);
+        let mut writes = std::mem::take(&mut self.effects.writes);
         let merged = self.merge(&writes, Watermark::NONE);
         if writes.capacity() <= BUFFERED_RECORDS_MAX {
+            writes.clear();
             self.effects.writes = writes;
         }
         merged
@@ -139,7 +145,23 @@ impl ReplicaStore {
         Version { stamp: version.stamp.max(self.collector.heard().fence.stamp), ..version }
     }
 
+    /// Lets its commands count towards `turn`.
+    pub(crate) fn work_in(&mut self, turn: &Arc<Turn>) {
+        self.effects.turn = Arc::clone(turn);
+    }
+
+    /// Runs a command, and leaves its writes in the effects. One that fails leaves none, since they may be large.
+    #[inline]
     pub(super) fn run(
+        &mut self,
+        now: Now,
+        run: Run<'_>,
+        out: &mut Outbox<Out>,
+    ) -> Result<Bytes, NotDone> {
+        self.run_handler(now, run, out).inspect_err(|_| self.effects.writes.clear())
+    }
+
+    fn run_handler(
         &mut self,
         now: Now,
         Run { app, command, grant, wants_seen, is_change, pending }: Run<'_>,
@@ -174,12 +196,17 @@ impl ReplicaStore {
             }
             reply
         }));
+        self.effects.turn.add(self.effects.steps.get());
         if let Some(miss) = self.effects.miss.get_mut().take() {
             return Err(self.abandon(app, miss));
         }
         self.collector.want(self.effects.wanted);
-        let reply = match outcome {
+        let mut reply = match outcome {
             Ok(reply) => reply.map_err(|_| Refusal::BadCommand)?,
+            Err(cause) if work::is_cause(cause.as_ref()) => {
+                self.apps.renew(app, &self.spare_apps);
+                return Err(Refusal::Overloaded.into());
+            }
             Err(panic) => {
                 reached(Mark::AppPanicked);
                 let (name, message) = (handler.name(), text_of(panic.as_ref()));
@@ -191,6 +218,10 @@ impl ReplicaStore {
         };
         if let Grant::Write(by) | Grant::WriteBehind(by) = grant {
             self.effects.superseded = self.effects.superseded.max(self.checked_above(by));
+        }
+        // The other owners run a plain write anyway.
+        if reply.len() >= LARGE_BYTES_MIN && (is_change || grant == Grant::Read) {
+            self.hold_reply(&mut reply)?;
         }
         match self.effects {
             Effects { has_misread: true, .. } => Err(Refusal::UnreadableRecord.into()),
@@ -208,6 +239,26 @@ impl ReplicaStore {
                 Ok(reply)
             }
         }
+    }
+
+    /// Takes the memory of a large reply from the node's buffers, until the reply has left the node.
+    #[cold]
+    fn hold_reply(&self, reply: &mut Bytes) -> Result<(), Refusal> {
+        let bytes = reply.len();
+        self.apps.buffers().hold(reply, bytes, Claim::Result).map_err(|NoRoom| Refusal::Overloaded)
+    }
+
+    /// The same for writes of so many bytes, until they are decided. Less than a page stays with its proposer after that.
+    #[inline]
+    pub(super) fn hold_writes(&mut self, bytes: u64) -> Result<(), Refusal> {
+        let mut values = self.effects.writes.iter_mut().filter_map(|it| it.record.value.as_mut());
+        let Some(value) = (bytes >= PAGE_BYTES_MAX as u64).then(|| values.next()).flatten() else {
+            return Ok(());
+        };
+        self.apps.buffers().hold(value, bytes as usize, Claim::Result).map_err(|NoRoom| {
+            self.effects.writes.clear();
+            Refusal::Overloaded
+        })
     }
 
     /// Whether the command writes a record that no peer would take, and that would so hold up each move of its partition.

@@ -17,7 +17,11 @@ pub struct Quota {
 
 /// Prefixes of table keys in order, each with the number of its group.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct Groups(Vec<(Box<[u8]>, usize)>);
+pub struct Groups {
+    prefixes: Vec<(Box<[u8]>, usize)>,
+    /// The first group whose values do not count, if any.
+    keys_only_from: Option<usize>,
+}
 
 impl Groups {
     /// The groups of `quotas`, numbered in their order.
@@ -28,20 +32,26 @@ impl Groups {
             prefixes.extend(quota.prefixes.iter().map(|prefix| (prefix[..].into(), group)));
         }
         prefixes.sort_unstable();
-        Self(prefixes)
+        Self { prefixes, keys_only_from: None }
+    }
+
+    /// The same groups, of which those from `first` on count without their values.
+    #[must_use]
+    pub(crate) fn keys_only_from(self, first: Option<usize>) -> Self {
+        Self { keys_only_from: first, ..self }
     }
 
     /// The group of `key`, if it has one.
     #[must_use]
     #[inline]
     pub fn find(&self, key: &[u8]) -> Option<usize> {
-        let at = self.0.partition_point(|(prefix, _)| **prefix <= *key).checked_sub(1)?;
-        let (prefix, group) = &self.0[at];
+        let at = self.prefixes.partition_point(|(prefix, _)| **prefix <= *key).checked_sub(1)?;
+        let (prefix, group) = &self.prefixes[at];
         key.starts_with(prefix).then_some(*group)
     }
 
     pub(crate) fn prefixes(&self) -> impl Iterator<Item = &[u8]> {
-        self.0.iter().map(|(prefix, _)| &**prefix)
+        self.prefixes.iter().map(|(prefix, _)| &**prefix)
     }
 }
 
@@ -81,10 +91,11 @@ impl Meter {
     /// Counts a record `by` times. Tombstones do not count, so that a delete makes room at once.
     #[inline]
     pub fn count(&mut self, key: &[u8], record: HeldRecord<'_>, by: i64) {
-        let Some(group) = self.groups.as_ref().and_then(|groups| groups.find(key)) else {
-            return;
-        };
-        let bytes = (key.len() + record.value_bytes()) as u64 + RECORD_OVERHEAD_BYTES;
+        let Some(groups) = &self.groups else { return };
+        let Some(group) = groups.find(key) else { return };
+        let counts_value = groups.keys_only_from.is_none_or(|first| group < first);
+        let bytes = (key.len() + record.value_bytes() * usize::from(counts_value)) as u64
+            + RECORD_OVERHEAD_BYTES;
         let bytes = bytes.cast_signed() * by * i64::from(record.value.is_some());
         match self.growth.last_mut() {
             Some((last, sum)) if *last == group => *sum += bytes,

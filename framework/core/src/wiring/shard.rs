@@ -40,6 +40,7 @@ use crate::shard::message::{ShardIn, ShardOut, ShardSettings};
 use crate::table::TableStats;
 use crate::table::memory::MemoryTable;
 use crate::view::View;
+use crate::work::Turn;
 use gather::Gathered;
 use progress::LastProgress;
 use ticks::Ticks;
@@ -68,6 +69,7 @@ pub struct Shard {
     persistence: Persistence,
     memory: Memory,
     repartitioning: Repartitioning,
+    turn: Arc<Turn>,
 
     steps: VecDeque<Step>,
     /// Present while the steps of some inputs, or the end of their turn, are put off.
@@ -140,6 +142,7 @@ impl Shard {
             persistence,
             memory,
             repartitioning: Repartitioning::default(),
+            turn: Arc::default(),
             replica_counts: counts,
             transfers,
             steps: VecDeque::new(),
@@ -252,6 +255,8 @@ impl Shard {
                 None => {}
             }
         }
+        self.turn.set_limit(view.health.options().steps_max);
+        self.memory.set_app_percent(view.health.options().app_percent_max);
         let lacks = view.health.lacks_watermarks();
         if std::mem::replace(&mut self.lacks_watermarks, lacks) != lacks {
             self.tell_all_replicas(|| replica::In::OldWire(lacks));

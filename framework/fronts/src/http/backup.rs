@@ -14,7 +14,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::body::{Body, HttpBody};
+use axum::body::Body;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Extension, Path, Request, State};
 use axum::http::StatusCode;
@@ -33,7 +33,6 @@ use peer_ring_core::key::Partitions;
 use serde::de::DeserializeOwned;
 
 use super::{HttpError, Requester};
-use crate::budget::{Budget, NoRoom, Share};
 use crate::http::read_body;
 use crate::options::FrontSettings;
 
@@ -44,7 +43,6 @@ const JSON_BYTES_MAX: usize = 2 * 1024 * 1024;
 struct Api {
     backups: Backups,
     body_timeout: Duration,
-    budget: Arc<Budget>,
 }
 
 type By = Extension<Requester>;
@@ -52,7 +50,6 @@ type Params<T> = Result<Path<T>, PathRejection>;
 
 /// The routes.
 pub(super) fn router(backups: Backups, settings: &FrontSettings) -> Router {
-    let budget = Budget::new(settings.limits.memory_bytes_max);
     Router::new()
         .route("/v1/backup/contents", get(contents))
         .route("/v1/backup/refresh", post(refresh))
@@ -62,7 +59,7 @@ pub(super) fn router(backups: Backups, settings: &FrontSettings) -> Router {
         .route("/v1/backup/snapshots/{id}/{partition}/apps/{app}", post(read))
         .route("/v1/backup/restores/{id}/{partition}/{partitions}/{app}/{step}", post(restore))
         .route_layer(from_fn(refuse_cross_origin))
-        .with_state(Arc::new(Api { backups, body_timeout: settings.http.body_timeout(), budget }))
+        .with_state(Arc::new(Api { backups, body_timeout: settings.http.body_timeout() }))
 }
 
 async fn refuse_cross_origin(request: Request, next: Next) -> Result<Response, HttpError> {
@@ -89,6 +86,10 @@ async fn take(
     body: Body,
 ) -> Result<Json<Snapshot>, HttpError> {
     let scope = api.allowed(&by, api.json(body).await?)?;
+    by.audit(format_args!(
+        "a snapshot of {}",
+        [&scope.namespaces[..], &scope.apps].concat().join(", ")
+    ));
     Ok(Json(api.backups.take(&scope).await?))
 }
 
@@ -109,7 +110,7 @@ async fn read(
 ) -> Result<Bytes, HttpError> {
     let Path((id, partition, app)) = path.or(Err(HttpError::UNKNOWN_ROUTE))?;
     by.require(Rights::READ, api.backups.guard_of(&app))?;
-    let (from, _share) = api.body(body).await?;
+    let from = api.body(body).await?;
     Ok(encode(&api.backups.read_app((id, partition), &app, from).await?))
 }
 
@@ -122,7 +123,10 @@ async fn restore(
     let Path((id, partition, partitions, app, step)) = path.or(Err(HttpError::UNKNOWN_ROUTE))?;
     let partitions = Partitions::any(partitions).ok_or(HttpError::UNKNOWN_ROUTE)?;
     by.require(Rights::WRITE, api.backups.guard_of(&app))?;
-    let (records, _share) = api.body(body).await?;
+    if partition == 0 && matches!(step, RestoreStep::Close | RestoreStep::Replace) {
+        by.audit(format_args!("a restore of {app}"));
+    }
+    let records = api.body(body).await?;
     if unpack(&records).is_none() {
         return Err(bad_body("nothing was done: the body is not whole records".to_owned()));
     }
@@ -139,15 +143,8 @@ impl Api {
         Ok(scope)
     }
 
-    async fn body(&self, body: Body) -> Result<(Bytes, Share), HttpError> {
-        let bytes_max = self.backups.page_bytes_max();
-        let declared = body.size_hint().upper().and_then(|it| usize::try_from(it).ok());
-        let mut share = self.budget.share();
-        // A greater one is refused unread.
-        share
-            .resize(declared.unwrap_or(bytes_max).min(bytes_max))
-            .map_err(|NoRoom| Failure::Overloaded)?;
-        Ok((read_body(body, bytes_max, self.body_timeout).await?, share))
+    async fn body(&self, body: Body) -> Result<Bytes, HttpError> {
+        read_body(body, self.backups.page_bytes_max(), self.body_timeout).await
     }
 
     async fn json<T: DeserializeOwned>(&self, body: Body) -> Result<T, HttpError> {

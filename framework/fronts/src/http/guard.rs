@@ -4,6 +4,7 @@
 //! change something and is neither the app's nor a module's, so a route that is added later is guarded too.
 //! The app's own routes check rights themselves, with [`Requester::require`].
 
+use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,15 +19,17 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use peer_ring::admin::api::{NODE_HEADER, OperatePort};
 use peer_ring::admin::is_cross_origin;
 use peer_ring::security::{EVERY_NAMESPACE, Login, Rights, Users, Watched, audit};
+use peer_ring_core::buffers::Budget;
 
 use super::app::AppPaths;
 use super::error::HttpError;
-use super::traces;
+use super::{charged, traces};
 use crate::http::read_body;
 use crate::namespace::configured_name;
 use crate::node::Node;
 
 const PROBES: [&str; 4] = ["/healthz", "/readyz", "/can-serve", "/safe-to-stop"];
+const GRPC_PROBE: &str = "/grpc.health.v1.Health/Check";
 /// The largest body that axum gives to a route.
 const OPERATION_BYTES_MAX: usize = 2 * 1024 * 1024;
 
@@ -39,8 +42,16 @@ pub(super) struct Guard {
     pub node: Arc<dyn Node>,
     pub paths: AppPaths,
     pub body_timeout: Duration,
-    /// The beginnings of the paths of modules, each with the name of its module.
-    pub modules: Vec<(String, &'static str)>,
+    pub buffers: Arc<Budget>,
+    pub modules: Vec<GuardedModule>,
+}
+
+pub(super) struct GuardedModule {
+    /// How its paths begin.
+    pub path: String,
+    pub name: &'static str,
+    /// See [`Module::has_prefixes`](crate::Module::has_prefixes).
+    pub has_prefixes: bool,
 }
 
 /// Where a request comes from.
@@ -61,23 +72,38 @@ pub struct Requester {
 pub(super) async fn admit(
     State(guard): State<Arc<Guard>>,
     Extension(ClientAddress(from)): Extension<ClientAddress>,
+    request: Request,
+    next: Next,
+) -> Result<Response, HttpError> {
+    charged::run(&guard.buffers, request, |request| run(&guard, from, request, next)).await
+}
+
+async fn run(
+    guard: &Guard,
+    from: SocketAddr,
     mut request: Request,
     next: Next,
 ) -> Result<Response, HttpError> {
     // A gRPC service runs whatever the method.
     let is_safe = request.method().is_safe() && request.version() != Version::HTTP_2;
-    if is_safe && PROBES.contains(&request.uri().path()) {
+    if is_safe && PROBES.contains(&request.uri().path()) || request.uri().path() == GRPC_PROBE {
         return Ok(next.run(request).await);
     }
     let (method, uri) = (request.method().clone(), request.uri().clone());
-    let (users, login) = (guard.users.clone(), guard.identify(from, &request)?);
+    let login = guard.identify(from, (&method, &uri), request.headers()).await?;
+    let users = guard.users.clone();
     let requester = Requester { users, from, login, method, uri };
     let path = request.uri().path();
-    if let Some((_, module)) = guard.modules.iter().find(|(prefix, _)| path.starts_with(prefix)) {
+    if let Some(module) = guard.modules.iter().find(|it| path.starts_with(&it.path)) {
         if !is_safe && is_cross_origin(request.headers()) {
             return Err(HttpError::CROSS_ORIGIN);
         }
-        requester.require(if is_safe { Rights::READ } else { Rights::WRITE }, module)?;
+        let rights = if is_safe { Rights::READ } else { Rights::WRITE };
+        if !(module.has_prefixes
+            && requester.login.user.prefixes(rights, module.name).next().is_some())
+        {
+            requester.require(rights, module.name)?;
+        }
     } else if !is_safe && !guard.paths.has(request.uri()) {
         request = guard.admit_operation(&requester, request).await?;
     }
@@ -89,23 +115,29 @@ pub(super) async fn admit(
 }
 
 impl Guard {
-    fn identify(&self, from: SocketAddr, request: &Request) -> Result<Login, HttpError> {
+    async fn identify(
+        &self,
+        from: SocketAddr,
+        (method, uri): (&Method, &Uri),
+        headers: &HeaderMap,
+    ) -> Result<Login, HttpError> {
         let users = self.users.current();
         // Without users, the header is meant for a proxy in front of the node.
-        let given = request.headers().get(header::AUTHORIZATION).filter(|_| users.has_file());
+        let given = headers.get(header::AUTHORIZATION).filter(|_| users.has_file());
         let login = match given.map(|it| Credentials::read(it.as_bytes())) {
             None => users.anonymous().ok_or((None, "not logged in")),
             Some(None) => Err((None, "the header is neither Basic nor Bearer")),
             Some(Some(Credentials::Bearer(token))) => {
-                users.log_in_by_token(token).ok_or((None, "wrong token"))
+                users.authenticate(from, None, token).await.ok_or((None, "wrong token"))
             }
             Some(Some(Credentials::Basic(name, password))) => {
                 let known = || users.find(&name).map(|user| user.name());
-                users.log_in(&name, &password).ok_or_else(|| (known(), "wrong user or password"))
+                let login = users.authenticate(from, Some(&name), &password).await;
+                login.ok_or_else(|| (known(), "wrong user or password"))
             }
         };
         login.map_err(|(user, why)| {
-            audit::refused(from, user, &route(request.method(), request.uri()), why);
+            audit::refused(from, user, &route(method, uri), why);
             HttpError::NOT_LOGGED_IN
         })
     }
@@ -172,6 +204,35 @@ impl Requester {
         check(&self.login, rights, namespace).map_err(|it| self.refused(it))
     }
 
+    /// As [`Requester::require`] for the key, queue or topic `name`, so that a grant on a prefix of it will do.
+    ///
+    /// # Errors
+    /// The response for a user who lacks them. The refusal is in the audit log.
+    pub fn require_on(
+        &self,
+        rights: Rights,
+        namespace: &str,
+        name: &[u8],
+    ) -> Result<(), HttpError> {
+        if has_on(&self.login, rights, namespace, name) {
+            Ok(())
+        } else {
+            self.require(rights, namespace)
+        }
+    }
+
+    /// As [`Requester::still_has`] for `name`.
+    #[must_use]
+    pub fn still_has_on(&self, rights: Rights, namespace: &str, name: &[u8]) -> bool {
+        let renewed = self.users.current().renew(&self.login);
+        renewed.is_some_and(|login| has_on(&login, rights, namespace, name))
+    }
+
+    /// Writes to the audit log that the user is about to do `what`.
+    pub fn audit(&self, what: impl fmt::Display) {
+        audit::ordered(self.from, self.login.user.name(), &what.to_string());
+    }
+
     /// Whether the user has `rights` in `namespace`.
     #[must_use]
     pub fn has(&self, rights: Rights, namespace: &str) -> bool {
@@ -188,6 +249,10 @@ impl Requester {
 /// A request as the log shows it. The rest of the path may be a key.
 fn route(method: &Method, uri: &Uri) -> String {
     format!("{method} {}", uri.path().split('/').take(4).collect::<Vec<_>>().join("/"))
+}
+
+fn has_on(login: &Login, rights: Rights, namespace: &str, name: &[u8]) -> bool {
+    login.user.rights_on(configured_name(namespace), name).contains(rights)
 }
 
 fn check(login: &Login, rights: Rights, namespace: &str) -> Result<(), HttpError> {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use peer_ring::LATENCY_BOUNDS_US;
+use peer_ring_core::buffers::Budget;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, MetricEncoder, NoLabelSet};
 use prometheus_client::metrics::MetricType;
@@ -13,14 +14,18 @@ use super::{BUCKETS, Class, CommandCounts, Metrics};
 
 /// Exports the fronts' counters to a monitoring system.
 #[derive(Clone)]
-pub(crate) struct MetricsExport(pub Vec<Arc<Metrics>>);
+pub(crate) struct MetricsExport {
+    pub fronts: Vec<Arc<Metrics>>,
+    pub buffers: Arc<Budget>,
+    pub open_ports: usize,
+}
 
 /// A per-front metric: its name, help text, type and accessor.
 type FrontMetric = (&'static str, &'static str, MetricType, fn(&Metrics) -> &AtomicU64);
 
 impl fmt::Debug for MetricsExport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_list().entries(self.0.iter().map(|metrics| metrics.front)).finish()
+        f.debug_list().entries(self.fronts.iter().map(|metrics| metrics.front)).finish()
     }
 }
 
@@ -45,7 +50,7 @@ impl Collector for MetricsExport {
         for (name, help, kind, of) in lines {
             let is_gauge = matches!(kind, MetricType::Gauge);
             let mut family = encoder.encode_descriptor(name, help, None, kind)?;
-            for metrics in &self.0 {
+            for metrics in &self.fronts {
                 let value = of(metrics).load(Ordering::Relaxed);
                 let labels = [("front", metrics.front)];
                 let mut line = family.encode_family(&labels)?;
@@ -55,6 +60,17 @@ impl Collector for MetricsExport {
                     counter(&mut line, value)?;
                 }
             }
+        }
+        for (name, help, value) in [
+            (
+                "buffers_bytes",
+                "The memory of large requests, replies and messages",
+                self.buffers.used(),
+            ),
+            ("ports_without_users", "Ports beyond loopback that let everybody in", self.open_ports),
+        ] {
+            let mut gauge = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
+            gauge.encode_gauge(&i64::try_from(value).unwrap_or(i64::MAX))?;
         }
         self.encode_bytes(&mut encoder)?;
         self.encode_commands(&mut encoder)?;
@@ -66,7 +82,7 @@ impl MetricsExport {
     fn encode_bytes(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
         let help = "Bytes from and to clients";
         let mut family = encoder.encode_descriptor("kv_bytes", help, None, MetricType::Counter)?;
-        for metrics in &self.0 {
+        for metrics in &self.fronts {
             let (bytes_in, bytes_out) = metrics.bytes_so_far();
             for (direction, bytes) in [("in", bytes_in), ("out", bytes_out)] {
                 let labels = [("front", metrics.front), ("direction", direction)];
@@ -82,7 +98,7 @@ impl MetricsExport {
         let help = "Commands, by outcome";
         let mut family =
             encoder.encode_descriptor("kv_commands", help, None, MetricType::Counter)?;
-        for metrics in &self.0 {
+        for metrics in &self.fronts {
             for (command, CommandCounts { done, refused, failed, .. }) in metrics.by_command() {
                 for (outcome, count) in [("done", done), ("refused", refused), ("failed", failed)] {
                     let labels =
@@ -98,7 +114,7 @@ impl MetricsExport {
         let help = "How long commands took, from their last byte read to their reply written";
         let mut family =
             encoder.encode_descriptor("kv_command_seconds", help, None, MetricType::Histogram)?;
-        for metrics in &self.0 {
+        for metrics in &self.fronts {
             for class in Class::ALL {
                 let (mut counts, mut sum_us) = ([0; BUCKETS], 0);
                 let commands = metrics.commands.iter().zip(metrics.by_command());

@@ -3,16 +3,16 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use peer_ring::security::{DEFAULT_USER, Login, Rights, Users, Watched, audit};
+use peer_ring::security::{DEFAULT_USER, Login, Rights, User, Users, Watched, audit};
 
 use super::clients::RegisteredClient;
 use super::command::RedisCommand;
 use crate::namespace::Namespace;
-use crate::resp::arguments::text;
+use crate::resp::arguments::{Arguments, text};
 use crate::resp::flags::Flags;
 use crate::resp::refusal::Refusal;
 use crate::resp::request::Request;
-use crate::resp::spec::{CommandSpec, Need};
+use crate::resp::spec::{CommandGroup, CommandSpec, Need};
 
 /// How much of an admin operation is logged: its first words, and the first bytes of each.
 const LOGGED_WORDS_MAX: usize = 16;
@@ -80,29 +80,32 @@ impl Access {
         self.login.is_some()
     }
 
-    /// Runs `AUTH`.
-    pub(super) fn auth(&mut self, request: &Request) -> Result<(), Refusal> {
+    /// Checks the password of `AUTH`.
+    pub(super) async fn prove_auth(&self, request: &Request) -> Result<Login, Refusal> {
         let default = DEFAULT_USER.as_bytes();
+        let is_open = |it: &User| it.is_open() && !it.has_password();
         match (request.get(1), request.get(2), request.count()) {
-            (Some(password), _, 2) => match self.users.current().find(default) {
-                Some(user) if user.is_open() && !user.has_password() => Err(Refusal::NoPassword),
-                Some(_) | None => self.log_in(default, password),
-            },
-            (Some(name), Some(password), 3) => self.log_in(name, password),
+            (_, _, 2) if self.users.current().find(default).is_some_and(is_open) => {
+                Err(Refusal::NoPassword)
+            }
+            (Some(password), _, 2) => self.prove(default, password).await,
+            (Some(name), Some(password), 3) => self.prove(name, password).await,
             _ => Err(Refusal::Syntax),
         }
     }
 
-    /// Logs in. After a wrong password the client stays who it was.
-    pub(super) fn log_in(&mut self, name: &[u8], password: &[u8]) -> Result<(), Refusal> {
-        let users = self.users.current();
-        let Some(login) = users.log_in(name, password) else {
-            let known = users.find(name).map(|user| user.name());
-            audit::refused(self.client.address(), known, "auth", "wrong user or password");
-            return Err(Refusal::WrongPassword);
-        };
-        self.set(Some(login));
-        Ok(())
+    /// Checks a password. The users may change meanwhile, which the next turn sees.
+    pub(super) async fn prove(&self, name: &[u8], password: &[u8]) -> Result<Login, Refusal> {
+        let (users, from) = (self.users.current(), self.client.address());
+        users.authenticate(from, Some(name), password).await.ok_or_else(|| {
+            audit::refused(
+                from,
+                users.find(name).map(User::name),
+                "auth",
+                "wrong user or password",
+            );
+            Refusal::WrongPassword
+        })
     }
 
     pub(super) fn log_out(&mut self) {
@@ -111,8 +114,32 @@ impl Access {
 
     /// Checks that the client may run one of the front's own commands.
     #[inline]
-    pub fn check(&self, spec: &CommandSpec, need: Need) -> Result<(), Refusal> {
-        if self.meets(need) { Ok(()) } else { self.refuse_unless_open(spec, need.into()) }
+    pub fn check(&self, spec: &CommandSpec, need: Need, request: &Request) -> Result<(), Refusal> {
+        if self.meets(need) || self.meets_by_prefix(spec, need, request) {
+            return Ok(());
+        }
+        self.refuse_unless_open(spec, need.into())
+    }
+
+    /// Whether a command has keys, and the client has the rights on each. A script may use keys that it does not name.
+    #[cold]
+    fn meets_by_prefix(&self, spec: &CommandSpec, need: Need, request: &Request) -> bool {
+        let mut keys = spec.keys.of(request).peekable();
+        keys.peek().is_some()
+            && spec.group != CommandGroup::Scripting
+            && keys.all(|at| self.rights_on(request.word(at)).contains(need.into()))
+    }
+
+    /// Its rights on a key.
+    pub fn rights_on(&self, key: &[u8]) -> Rights {
+        let user = self.login.as_ref().map(|login| &login.user);
+        user.map_or(Rights::NONE, |user| user.rights_on(self.namespace.name(), key))
+    }
+
+    /// The prefixes of what it may read in `module`.
+    pub(super) fn readable(&self, module: &str) -> Vec<String> {
+        let all = self.login.iter().flat_map(|it| it.user.prefixes(Rights::READ, module));
+        all.map(str::to_owned).collect()
     }
 
     /// Whether the client is logged in with these rights. Unlike [`Access::check`], it logs nothing.
@@ -122,9 +149,19 @@ impl Access {
     }
 
     /// Checks that the client may run a command of a module.
-    pub fn check_module(&self, module: &str, command: &dyn RedisCommand) -> Result<(), Refusal> {
+    pub fn check_module(
+        &self,
+        module: &str,
+        command: &dyn RedisCommand,
+        request: &Request,
+    ) -> Result<(), Refusal> {
         let needed = command.rights();
-        if self.has(needed, module) {
+        let is_allowed = |Login { user, .. }: &Login| {
+            user.prefixes(needed, module).next().is_some()
+                && command
+                    .is_allowed_by(request, &|name| user.rights_on(module, name).contains(needed))
+        };
+        if self.has(needed, module) || self.login.as_ref().is_some_and(is_allowed) {
             Ok(())
         } else {
             Err(self.refusal(command.name(), needed, module))
@@ -159,7 +196,7 @@ impl Access {
         Refusal::NoRight { user: user.name().to_owned(), command, grant }
     }
 
-    fn set(&mut self, login: Option<Login>) {
+    pub(super) fn set(&mut self, login: Option<Login>) {
         let user = login.as_ref().map(|login| &login.user);
         self.rights = user.map_or(Rights::NONE, |user| user.rights_in(self.namespace.name()));
         self.client.set_user(user.map_or(DEFAULT_USER, |user| user.name()));

@@ -29,6 +29,13 @@ pub trait RedisCommand: Send + Sync {
         Rights::WRITE
     }
 
+    /// Whether a user may send `request` who has those rights only for some prefixes. `has` tells whether it has them for a
+    /// name, and so for all names that begin so.
+    fn is_allowed_by(&self, request: &Request, has: &dyn Fn(&[u8]) -> bool) -> bool {
+        let _ = (request, has);
+        false
+    }
+
     /// Whether a client may send it while it is subscribed, and speaks RESP2.
     fn is_for_subscribers(&self) -> bool {
         false

@@ -15,12 +15,12 @@ use std::time::Instant;
 use bytes::BytesMut;
 use peer_ring::Failure;
 use peer_ring::security::{Stream, audit};
+use peer_ring_core::buffers::{Claim, LARGE_BYTES_MIN, Share};
 
 pub use session::{NextAction, Session};
 
-use super::front::RedisFront;
+use super::front::{ModuleCommand, RedisFront};
 use super::state::SessionState;
-use crate::budget::Share;
 use crate::closing;
 use crate::listener::Accepted;
 use crate::resp::failure::fail;
@@ -101,6 +101,8 @@ pub struct Connection<S: Session> {
     parser: RequestParser,
     phase: ConnectionPhase,
     input: BytesMut,
+    /// Its largest capacity since it was last empty.
+    input_peak_bytes: usize,
     /// The size of the next read.
     read_bytes: usize,
     /// A request that cannot start until some earlier requests have completed.
@@ -113,6 +115,10 @@ pub struct Connection<S: Session> {
     /// The deadline for closing the connection, even if replies are pending.
     ends_at: Option<Instant>,
     share: Share,
+    /// The part of that share which is for requests that have not begun.
+    request_bytes: usize,
+    /// The most that the output has held since it was last empty. Sending a part of it frees nothing.
+    output_peak_bytes: usize,
     bytes_in: usize,
     bytes_out: usize,
 }
@@ -172,7 +178,7 @@ impl<S: Session> Connection<S> {
                 SocketEvent::Read(bytes) => self.read(bytes),
                 SocketEvent::Writable => self.send()?,
             }
-            if self.share.resize(self.held_bytes()).is_err() {
+            if self.share.resize(self.held_bytes(), Claim::Request).is_err() {
                 return Err(CloseReason::Dropped("it sends too much while it is blocked"));
             }
         }
@@ -182,12 +188,15 @@ impl<S: Session> Connection<S> {
     fn new(front: Arc<RedisFront>, stream: Stream, session: S) -> Self {
         Self {
             parser: RequestParser::new(protocol_limits(&front, S::ARGUMENTS_MAX)),
-            share: front.budget.share(),
+            share: front.buffers.share(),
+            request_bytes: 0,
+            output_peak_bytes: 0,
             front,
             stream,
             session,
             phase: ConnectionPhase::Open,
             input: BytesMut::new(),
+            input_peak_bytes: 0,
             read_bytes: READ_BYTES_MIN,
             waiting: None,
             blocked: None,
@@ -282,7 +291,7 @@ impl<S: Session> Connection<S> {
             if !self.is_logged_in() && self.session.reply_bytes() > ANONYMOUS_BYTES_MAX {
                 return Err(CloseReason::Dropped("it neither logs in nor reads its replies"));
             }
-            self.check_memory();
+            self.check_memory()?;
             // Sending may have made room for requests that are still buffered.
             if input == InputState::Used || !self.session.has_room() {
                 break;
@@ -333,12 +342,17 @@ impl<S: Session> Connection<S> {
     /// Serves `first` together with the buffered requests of the same command that follow it.
     async fn serve_in_module(&mut self, at: usize, first: Request) {
         let (mut requests, mut broken) = (vec![first], None);
-        let spec = &self.front.modules[at].spec;
-        while requests.len() < self.front.limits.pipeline_max as usize {
+        let ModuleCommand { module, spec, handler } = &self.front.modules[at];
+        // Rights by prefix are checked for each request.
+        let has_all = self.session.state().access.has(handler.rights(), module);
+        let is_alike = |next: &Request| {
+            spec.is_named(next.name())
+                && spec.takes(next.count())
+                && Refusal::unless_short(spec.name, next).is_ok()
+        };
+        while has_all && requests.len() < self.front.limits.pipeline_max as usize {
             match self.parser.next(&mut self.input) {
-                Ok(Some(next)) if spec.is_named(next.name()) && spec.takes(next.count()) => {
-                    requests.push(next)
-                }
+                Ok(Some(next)) if is_alike(&next) => requests.push(next),
                 next => {
                     (broken, self.waiting) =
                         next.map_or_else(|error| (Some(error), None), |next| (None, next));
@@ -362,8 +376,8 @@ impl<S: Session> Connection<S> {
         self.session.state().access.is_logged_in()
     }
 
-    /// Closes the connection if the shared memory budget is exceeded, or an anonymous client would use it.
-    fn check_memory(&mut self) {
+    /// Takes its buffers from the node's. It closes if there is no room, or an anonymous client would take some.
+    fn check_memory(&mut self) -> Result<(), CloseReason> {
         if !self.is_logged_in() && self.input.len() > ANONYMOUS_BYTES_MAX {
             self.input = BytesMut::new();
             audit::refused(
@@ -375,15 +389,26 @@ impl<S: Session> Connection<S> {
             self.session.write_last(|writer| Refusal::NotLoggedIn.write(writer));
             self.phase = ConnectionPhase::Closing;
         }
-        if self.share.resize(self.held_bytes()).is_err() && self.phase != ConnectionPhase::Closing {
+        let request_bytes = self.input.len() + self.session.prepared_bytes();
+        let has_grown = std::mem::replace(&mut self.request_bytes, request_bytes) < request_bytes;
+        if has_grown
+            && request_bytes >= LARGE_BYTES_MIN
+            && self.phase != ConnectionPhase::Closing
+            && !self.session.state().pushes.are_waiting
+            && self.share.resize(self.held_bytes(), Claim::Request).is_err()
+        {
             self.input = BytesMut::new();
             self.session.write_last(|writer| fail(&Failure::Overloaded, writer));
             self.phase = ConnectionPhase::Closing;
         }
+        let held = self.share.resize(self.held_bytes(), Claim::Output);
+        held.or(Err(CloseReason::Dropped("the node has no memory for its replies")))
     }
 
+    #[inline]
     fn held_bytes(&self) -> usize {
-        self.input.len() + self.session.reply_bytes() + self.session.prepared_bytes()
+        let replies = self.session.reply_bytes().max(self.output_peak_bytes);
+        self.input.len() + self.session.prepared_bytes() + self.session.inflight_bytes() + replies
     }
 
     /// Closes the connection, unless the client already has.

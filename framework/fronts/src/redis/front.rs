@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use peer_ring::security::{FrontTls, Users, Watched};
+use peer_ring_core::buffers::Budget;
 
 use super::clients::Clients;
 use super::command::RedisCommand;
@@ -12,7 +13,6 @@ use super::errors::Errors;
 use super::events::KeyspaceEvents;
 use super::pushes::Pushes;
 use super::suspension::SuspensionDetector;
-use crate::budget::Budget;
 use crate::class::Class;
 use crate::limits::Limits;
 use crate::metrics::Metrics;
@@ -46,7 +46,7 @@ pub struct RedisFront {
     pub events: Arc<KeyspaceEvents>,
     pub(super) tls: Option<FrontTls>,
     pub(super) grace: Duration,
-    pub(super) budget: Arc<Budget>,
+    pub(super) buffers: Arc<Budget>,
     pub(super) suspensions: Arc<SuspensionDetector>,
 }
 
@@ -72,7 +72,7 @@ impl RedisFront {
     pub fn new<'a>(
         options: &FrontOptions,
         security: &FrontSecurity,
-        address: SocketAddr,
+        (address, buffers): (SocketAddr, Arc<Budget>),
         AppCommands { namespace, specs }: AppCommands,
         parts: impl IntoIterator<Item = ModuleParts<'a>>,
     ) -> Self {
@@ -103,7 +103,7 @@ impl RedisFront {
             errors: Errors::default(),
             tls: security.redis_tls.clone(),
             grace: options.grace,
-            budget: Budget::new(options.settings.limits.memory_bytes_max),
+            buffers,
             suspensions: Arc::new(SuspensionDetector::new()),
         }
     }

@@ -52,6 +52,9 @@ enum Handler {
 
 struct ModuleSession(SessionState);
 
+/// `AUTH` or `HELLO`, with the index of its row.
+type LogIn = (usize, Request);
+
 /// The commands that such a front has of its own.
 pub(crate) fn commands() -> AppCommands {
     AppCommands { namespace: Namespace::default(), specs: ROWS.map(|(spec, _)| spec).into() }
@@ -70,7 +73,7 @@ pub(crate) async fn serve(front: Arc<RedisFront>, accepted: Accepted) {
 
 impl ModuleSession {
     /// Starts a request that is for none of the front's own commands.
-    fn start_in_module(&mut self, request: Request) -> NextAction<Infallible, Infallible> {
+    fn start_in_module(&mut self, request: Request) -> NextAction<LogIn, Infallible> {
         let state = &mut self.0;
         match state.front.find_in_modules(request.name()) {
             Some(at) => match state.check_in_module(at, &request) {
@@ -86,12 +89,13 @@ impl ModuleSession {
         NextAction::Go
     }
 
-    /// Runs one of the front's own commands, and writes its reply unless it is refused.
+    /// Runs one of the front's own commands, and writes its reply unless it is refused. Returns whether it has, which a login
+    /// has not yet.
     fn run(
         &mut self,
         (spec, handler): &(CommandSpec, Handler),
         request: &Request,
-    ) -> Result<(), Refusal> {
+    ) -> Result<bool, Refusal> {
         let (state, command) = (&mut self.0, spec.name);
         if !spec.takes(request.count()) || *handler == Handler::Ping && request.count() > 2 {
             return Err(Refusal::WrongArity { command });
@@ -101,26 +105,20 @@ impl ModuleSession {
                 return Err(Refusal::WhileSubscribed { command });
             }
             write_pong_as_push(request, &mut state.writer());
-            return Ok(());
+            return Ok(true);
         }
+        Refusal::unless_short(command, request)?;
         let need =
             if *handler == Handler::Client { specs::client_needs(request) } else { Need::Nothing };
-        state.access.check(spec, need)?;
+        state.access.check(spec, need, request)?;
         if need == Need::Operate {
             state.access.log_operation(spec, request);
         }
         let (front, client) = (Arc::clone(&state.front), Arc::clone(&state.client));
         match handler {
-            Handler::Auth => {
-                state.auth(request)?;
-                state.writer().simple("OK");
-            }
+            Handler::Auth | Handler::Hello => return Ok(false),
             Handler::Client => write_client(request, &client, &front, &mut state.writer())?,
             Handler::Command => write_command(request, &front.all_commands(), &mut state.writer())?,
-            Handler::Hello => {
-                state.hello(request)?;
-                write_hello(client.id(), &mut state.writer());
-            }
             Handler::Ping if request.count() == 1 => state.writer().simple("PONG"),
             Handler::Ping | Handler::Echo => state.writer().bulk(request.word(1)),
             Handler::Reset => {
@@ -132,12 +130,20 @@ impl ModuleSession {
             }
             Handler::Select | Handler::Quit => state.writer().simple("OK"),
         }
-        Ok(())
+        Ok(true)
+    }
+
+    /// Counts a command, and writes its refusal if it has one.
+    fn end(&mut self, at: usize, result: Result<(), Refusal>) {
+        self.0.reply(at, Duration::ZERO, |writer| match result {
+            Ok(()) => Outcome::Done,
+            Err(refusal) => refusal.write(writer),
+        });
     }
 }
 
 impl Session for ModuleSession {
-    type Work = Infallible;
+    type Work = LogIn;
     type Blocked = Infallible;
 
     const ARGUMENTS_MAX: u32 = u32::MAX;
@@ -160,23 +166,30 @@ impl Session for ModuleSession {
 
     fn take_answers(&mut self) {}
 
-    fn start(&mut self, request: Request) -> NextAction<Infallible, Infallible> {
+    fn start(&mut self, request: Request) -> NextAction<LogIn, Infallible> {
         let Some(at) = ROWS.iter().position(|(spec, _)| spec.is_named(request.name())) else {
             return self.start_in_module(request);
         };
         self.0.asks(at);
-        let result = self.run(&ROWS[at], &request);
-        self.0.reply(at, Duration::ZERO, |writer| match result {
-            Ok(()) => Outcome::Done,
-            Err(refusal) => refusal.write(writer),
-        });
+        match self.run(&ROWS[at], &request) {
+            Ok(false) => return NextAction::Perform((at, request)),
+            result => self.end(at, result.map(drop)),
+        }
         if ROWS[at].1 == Handler::Quit { NextAction::Close } else { NextAction::Go }
     }
 
     fn flush(&mut self) {}
 
-    async fn perform(&mut self, never: Infallible) -> bool {
-        match never {}
+    async fn perform(&mut self, (at, request): LogIn) -> bool {
+        let (id, state) = (self.0.client.id(), &mut self.0);
+        let result = match ROWS[at].1 {
+            Handler::Auth => state.auth(&request).await.map(|()| state.writer().ok()),
+            _ => state.hello(&request).await.map(|()| write_hello(id, &mut state.writer())),
+        };
+        let is_refused = result.is_err();
+        self.begin_turn();
+        self.end(at, result);
+        is_refused
     }
 
     async fn block(
@@ -192,7 +205,8 @@ impl Session for ModuleSession {
     }
 
     fn has_room(&self) -> bool {
-        self.0.output.len() <= self.0.front.limits.output_bytes_max as usize / 2
+        !self.0.pushes.are_waiting
+            && self.0.output.len() <= self.0.front.limits.output_bytes_max as usize / 2
     }
 
     fn is_idle(&self) -> bool {

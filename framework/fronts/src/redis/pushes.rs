@@ -33,6 +33,11 @@ pub trait Subscriber: Any {
     /// Writes some of them. All earlier requests have been answered.
     fn write_pushes(&mut self, writer: &mut Writer<'_>);
 
+    /// Whether it has written only a part of a push. No request starts until it has written the rest.
+    fn is_amid_push(&self) -> bool {
+        false
+    }
+
     /// The numbers of its channels, patterns and shard channels.
     fn subscriptions(&self) -> [usize; 3];
 

@@ -9,7 +9,6 @@ use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
 use futures::future::BoxFuture;
-use peer_ring::security::Rights;
 
 use super::access::Access;
 use super::clients::RegisteredClient;
@@ -45,7 +44,7 @@ pub struct SessionState {
 #[derive(Default)]
 pub struct SessionPushes {
     pub subscriber: Option<Box<dyn Subscriber>>,
-    /// Whether pushes wait for replies. No request starts meanwhile.
+    /// Whether pushes wait for replies, or one is half written. No request starts meanwhile.
     pub are_waiting: bool,
     /// Whether the client may be waiting for pushes.
     pub(super) is_subscribed: bool,
@@ -81,21 +80,24 @@ impl SessionState {
         self.now = Instant::now();
     }
 
-    /// Changes the client's user or rights. Its pushes end if it loses the right to read keys, or that to read topics.
+    /// Changes the client's user or rights. Its pushes end if it loses the right to read keys, or that to read some topics.
     #[cold]
     fn change_access<T>(&mut self, change: impl FnOnce(&mut Access) -> T) -> T {
         let module = self.front.pushes.as_ref().map_or("", |it| it.0);
-        let readable = |access: &Access| [access.may_read_keys(), access.has(Rights::READ, module)];
-        let before = readable(&self.access);
+        let (had_keys, topics) = (self.access.may_read_keys(), self.access.readable(module));
         let result = change(&mut self.access);
-        let has_lost = before.into_iter().zip(readable(&self.access)).any(|(had, has)| had && !has);
+        let left = self.access.readable(module);
+        let has_lost = had_keys && !self.access.may_read_keys()
+            || topics.iter().any(|topic| !left.iter().any(|it| topic.starts_with(it)));
         self.pushes.are_revoked |= has_lost && self.pushes.subscriber.is_some();
         result
     }
 
-    /// Runs `AUTH`, apart from its reply.
-    pub fn auth(&mut self, request: &Request) -> Result<(), Refusal> {
-        self.change_access(|access| access.auth(request))
+    /// Runs `AUTH`, apart from its reply. After a wrong password the client stays who it was.
+    pub async fn auth(&mut self, request: &Request) -> Result<(), Refusal> {
+        let login = self.access.prove_auth(request).await?;
+        self.change_access(|access| access.set(Some(login)));
+        Ok(())
     }
 
     /// Records the current command for `CLIENT LIST`, by its index among the front's own.
@@ -130,10 +132,13 @@ impl SessionState {
     }
 
     /// Runs `HELLO`, apart from its reply.
-    pub fn hello(&mut self, request: &Request) -> Result<(), Refusal> {
+    pub async fn hello(&mut self, request: &Request) -> Result<(), Refusal> {
         let HelloArgs { protocol, name, login } = HelloArgs::read(request)?;
         match login {
-            Some((user, password)) => self.change_access(|it| it.log_in(user, password))?,
+            Some((user, password)) => {
+                let login = self.access.prove(user, password).await?;
+                self.change_access(|access| access.set(Some(login)));
+            }
             None if self.access.is_logged_in() => {}
             None => return Err(Refusal::HelloWithoutLogin),
         }
@@ -164,7 +169,8 @@ impl SessionState {
     /// Checks that the client may send `request` to the modules' command `at`.
     pub fn check_in_module(&self, at: usize, request: &Request) -> Result<(), Refusal> {
         let ModuleCommand { module, spec, handler } = &self.front.modules[at];
-        self.access.check_module(module, handler.as_ref())?;
+        self.access.check_module(module, handler.as_ref(), request)?;
+        Refusal::unless_short(spec.name, request)?;
         if self.only_listens() && !handler.is_for_subscribers() {
             return Err(Refusal::WhileSubscribed { command: spec.name });
         }
@@ -216,12 +222,11 @@ impl SessionState {
             return Err("its user has lost the right to read");
         }
         let are_due = subscriber.has_pushes()? && is_open && has_room;
-        self.pushes.are_waiting = are_due && !is_idle;
         if are_due && is_idle {
             subscriber.write_pushes(&mut Writer::new(&mut self.output, self.protocol));
-            return Ok(true);
         }
-        Ok(false)
+        self.pushes.are_waiting = are_due && !is_idle || subscriber.is_amid_push();
+        Ok(are_due && is_idle)
     }
 
     /// Ready if [`SessionState::write_pushes`] has something to do. See [`Subscriber::poll_ready`].

@@ -8,6 +8,10 @@ use super::arguments::{NotAnInteger, QUOTED_BYTES_MAX};
 use super::reply::Writer;
 use super::request::{ProtocolError, Request};
 use crate::class::Outcome;
+use crate::glob::TooCostly;
+
+/// The most arguments of a command that its front serves. No replica counts its work, and each may cost some microseconds.
+const WORDS_MAX: usize = 65_536;
 
 /// Why a client's request is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -89,9 +93,18 @@ pub enum Refusal {
          allowed in this context"
     )]
     WhileSubscribed { command: &'static str },
+    #[error("'{command}' takes at most {WORDS_MAX} arguments")]
+    TooManyWords { command: &'static str },
+    #[error(transparent)]
+    Pattern(#[from] TooCostly),
 }
 
 impl Refusal {
+    /// Checks the arguments of a command that its front serves.
+    pub fn unless_short(command: &'static str, request: &Request) -> Result<(), Self> {
+        if request.count() <= 1 + WORDS_MAX { Ok(()) } else { Err(Self::TooManyWords { command }) }
+    }
+
     /// The first word of the error, which programs read.
     pub fn code(&self) -> &'static str {
         match self {
@@ -99,6 +112,7 @@ impl Refusal {
             Self::WrongPassword => "WRONGPASS",
             Self::NotLoggedIn | Self::HelloWithoutLogin => "NOAUTH",
             Self::NoRight { .. } => "NOPERM",
+            Self::TooManyWords { .. } | Self::Pattern(_) => "TOOLARGE",
             Self::UnknownSubcommand { .. }
             | Self::NotAnInteger
             | Self::WrongArity { .. }

@@ -99,6 +99,19 @@ impl<'a> Writer<'a> {
         self.buffer.extend_from_slice(CRLF);
     }
 
+    /// Begins a string of `length` bytes that follows in [pieces](Writer::piece). Nothing else may be written meanwhile.
+    #[doc(hidden)]
+    pub fn begin_bulk(&mut self, length: usize) {
+        self.header(b'$', false, length as u64);
+    }
+
+    /// The next bytes of such a string.
+    #[doc(hidden)]
+    pub fn piece(&mut self, bytes: &[u8], is_last: bool) {
+        self.buffer.extend_from_slice(bytes);
+        self.buffer.extend_from_slice(if is_last { CRLF } else { &[] });
+    }
+
     /// No value.
     #[inline]
     pub fn null(&mut self) {

@@ -1,7 +1,7 @@
-//! The audit log: who was refused, and who gave which order.
+//! The audit log: who has logged in, who was refused, and who gave which order.
 //!
-//! The lines go to the node's log, under the target `audit`. Orders are always logged. Refusals are
-//! limited, because any stranger can cause them.
+//! The lines go to the node's log, under the target `audit`. Orders are always logged. The others are
+//! limited, because a client can cause any number of them.
 
 use std::fmt::Display;
 use std::net::SocketAddr;
@@ -15,6 +15,7 @@ const PERIOD: Duration = Duration::from_secs(10);
 const REQUEST_CHARS_MAX: usize = 256;
 
 static REFUSED_CLIENTS: Mutex<LineBudget> = Mutex::new(LineBudget::new(100));
+static LOGINS: Mutex<LineBudget> = Mutex::new(LineBudget::new(100));
 /// A refused peer dials again and again.
 static REFUSED_PEERS: Mutex<LineBudget> = Mutex::new(LineBudget::new(10));
 
@@ -30,6 +31,14 @@ pub fn refused(from: SocketAddr, user: Option<&str>, request: &str, why: impl Di
 /// Logs an order before it is carried out.
 pub fn ordered(from: SocketAddr, user: &str, request: &str) {
     tracing::info!(target: "audit", %from, user, request = ?cut(request), "ordered");
+}
+
+/// Logs that a client has given a user's password.
+pub(super) fn logged_in(from: SocketAddr, user: &str) {
+    if let Some(skipped) = take_line(&LOGINS) {
+        let skipped = (skipped > 0).then_some(skipped);
+        tracing::info!(target: "audit", %from, user, skipped, "logged in");
+    }
 }
 
 /// Logs a connection to the port for peers that did not prove to be one.

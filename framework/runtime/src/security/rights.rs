@@ -51,13 +51,30 @@ impl fmt::Display for Rights {
     }
 }
 
-/// Rights in one namespace or in all, written as `read,write:carts` or `read:*`.
+/// Rights in one namespace or in all, written as `read,write:carts` or `read:*`. With `read:carts/ann:*` they hold only for the
+/// keys, queues or topics whose names begin with `ann:`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Grant {
     /// The rights.
     pub rights: Rights,
-    /// A namespace's name, or [`EVERY_NAMESPACE`].
+    /// A namespace's name or [`EVERY_NAMESPACE`], and then any prefix; see [`Grant::scope`].
     pub namespace: String,
+}
+
+impl Grant {
+    /// The namespace, and the prefix that the grant is limited to, which may be empty.
+    #[must_use]
+    pub fn scope(&self) -> (&str, &str) {
+        let (namespace, pattern) = self.namespace.split_once('/').unwrap_or((&self.namespace, ""));
+        (namespace, pattern.strip_suffix('*').unwrap_or(pattern))
+    }
+
+    /// Its prefix, if it is for `namespace`.
+    #[must_use]
+    pub fn prefix_in(&self, namespace: &str) -> Option<&str> {
+        let (own, prefix) = self.scope();
+        (own == namespace || own == EVERY_NAMESPACE).then_some(prefix)
+    }
 }
 
 impl FromStr for Grant {
@@ -67,8 +84,18 @@ impl FromStr for Grant {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let (names, namespace) =
             text.split_once(':').ok_or("a grant is RIGHTS:NAMESPACE, such as read,write:carts")?;
-        if namespace != EVERY_NAMESPACE && check_name(namespace).is_err() {
+        let (name, pattern) = namespace.split_once('/').unwrap_or((namespace, "any*"));
+        if name != EVERY_NAMESPACE && check_name(name).is_err() {
             return Err("a grant ends with the name of a namespace, or with *");
+        }
+        let is_odd = |it: char| matches!(it, '*' | '#') || it.is_whitespace();
+        if pattern
+            .strip_suffix('*')
+            .is_none_or(|prefix| prefix.is_empty() || prefix.contains(is_odd))
+        {
+            return Err(
+                "a prefix ends with its only *, as in read:carts/ann:*, and has no space or #",
+            );
         }
         let add = |rights: Rights, name: &str| {
             Rights::NAMED.iter().find(|(it, _)| *it == name).map(|(_, right)| rights | *right)

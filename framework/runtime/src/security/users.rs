@@ -9,7 +9,7 @@
 //! ```
 //!
 //! Passwords are hashed with SHA-256, as in Redis, so that checking one on every HTTP request costs
-//! next to nothing. A fast hash protects only long random passwords.
+//! next to nothing. A fast hash protects only long random passwords. For others there is a [`SlowHash`].
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -21,7 +21,9 @@ use peer_ring_core::id::check_name;
 use rand::RngExt;
 use sha2::{Digest, Sha256};
 
+use super::logins::{Guesses, Logins};
 use super::rights::{EVERY_NAMESPACE, Grant, Rights};
+use super::slow_hash::SlowHash;
 use super::watched::{FileContents, FileError, Watched};
 
 /// The user of clients that name none.
@@ -29,6 +31,8 @@ pub const DEFAULT_USER: &str = "default";
 
 /// The word that lets clients be the default user without a password.
 const NO_PASSWORD: &str = "nopass";
+/// How the keys of queues begin. A shorter prefix, such as `p`, does not cover them.
+const OWN_KEYS: &str = "peer-ring:";
 const HASH_PREFIX: &str = "sha256:";
 
 /// All users of a node.
@@ -38,6 +42,7 @@ pub struct Users {
     /// The time of a look-up depends on the hash only, so it reveals nothing of a password.
     by_password: BTreeMap<PasswordHash, Arc<User>>,
     has_file: bool,
+    logins: Logins,
 }
 
 /// One user.
@@ -47,6 +52,7 @@ pub struct User {
     has_password: bool,
     is_open: bool,
     grants: Vec<Grant>,
+    slow_hashes: Vec<SlowHash>,
     /// The number of the reading of the file since which the user could log in without a break.
     since: u64,
 }
@@ -61,7 +67,7 @@ pub struct Login {
 }
 
 /// The hash of a password. It displays as it is written in the file.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PasswordHash([u8; 32]);
 
 impl Users {
@@ -109,13 +115,22 @@ impl Users {
     }
 
     /// Checks a name and a password. The open default user takes any password, as in Redis.
+    ///
+    /// A [`SlowHash`] holds up the thread. A front calls [`Users::authenticate`] instead.
     #[must_use]
     pub fn log_in(&self, name: &[u8], password: &[u8]) -> Option<Login> {
         let login = self.log_in_by_token(password).filter(|it| it.user.name.as_bytes() == name);
-        login.or_else(|| self.anonymous().filter(|_| name == DEFAULT_USER.as_bytes()))
+        let by_slow_hash = || {
+            let user = self.by_name.get(str::from_utf8(name).ok()?)?;
+            let has_password = user.slow_hashes.iter().any(|hash| hash.is_of(password));
+            has_password.then(|| Login { user: Arc::clone(user), has_password })
+        };
+        login
+            .or_else(by_slow_hash)
+            .or_else(|| self.anonymous().filter(|_| name == DEFAULT_USER.as_bytes()))
     }
 
-    /// Finds the user who has this password.
+    /// Finds the user who has this password, under a fast hash.
     #[must_use]
     pub fn log_in_by_token(&self, password: &[u8]) -> Option<Login> {
         let user = self.by_password.get(&PasswordHash::of(password))?;
@@ -132,6 +147,10 @@ impl Users {
         }
         let user = self.by_name.get(&login.user.name).filter(|it| it.since == login.user.since)?;
         Some(Login { user: Arc::clone(user), has_password: user.has_password })
+    }
+
+    pub(super) fn logins(&self) -> &Logins {
+        &self.logins
     }
 
     fn parse(text: &str, history: &mut UserHistory) -> Result<Self, String> {
@@ -157,7 +176,8 @@ impl Users {
         let by_name: BTreeMap<_, _> =
             users.into_values().map(|user| (user.name.clone(), Arc::new(user))).collect();
         let by_password = passwords.into_iter().map(|(it, name)| (it, Arc::clone(&by_name[name])));
-        Ok(Self { by_password: by_password.collect(), by_name, has_file: true })
+        let logins = Logins::after(&history.guesses);
+        Ok(Self { by_password: by_password.collect(), by_name, has_file: true, logins })
     }
 }
 
@@ -170,9 +190,10 @@ impl FromStr for Users {
     }
 }
 
-/// Tells a user from an earlier one of the same name.
+/// What outlasts a reading of the file. It tells a user from an earlier one of the same name.
 #[derive(Default)]
 struct UserHistory {
+    guesses: Arc<Guesses>,
     readings: u64,
     /// [`User::since`] of those who could log in at the last reading.
     since: BTreeMap<String, u64>,
@@ -229,7 +250,29 @@ impl User {
         self.grants.iter().filter(applies).fold(Rights::NONE, |all, grant| all | grant.rights)
     }
 
-    /// Adds a word of the file. Returns it if it is the hash of a password.
+    /// Its rights on the key, queue or topic `name` in a namespace, and on all whose names begin so.
+    #[must_use]
+    pub fn rights_on(&self, namespace: &str, name: &[u8]) -> Rights {
+        let is_own = name.starts_with(OWN_KEYS.as_bytes());
+        let covers = |prefix: &str| {
+            name.starts_with(prefix.as_bytes())
+                && !(is_own && (1..OWN_KEYS.len()).contains(&prefix.len()))
+        };
+        let applies = |it: &&Grant| it.prefix_in(namespace).is_some_and(covers);
+        self.grants.iter().filter(applies).fold(Rights::NONE, |all, grant| all | grant.rights)
+    }
+
+    /// The prefixes of its grants that have `rights` in a namespace. That of a grant on all names is empty.
+    pub fn prefixes(&self, rights: Rights, namespace: &str) -> impl Iterator<Item = &str> {
+        let grants = self.grants.iter().filter(move |it| it.rights.contains(rights));
+        grants.filter_map(move |it| it.prefix_in(namespace))
+    }
+
+    pub(super) fn has_slow_hashes(&self) -> bool {
+        !self.slow_hashes.is_empty()
+    }
+
+    /// Adds a word of the file. Returns it if it is the fast hash of a password.
     fn add(&mut self, word: &str) -> Result<Option<PasswordHash>, &'static str> {
         if let Some(digits) = word.strip_prefix(HASH_PREFIX) {
             self.has_password = true;
@@ -238,8 +281,16 @@ impl User {
         match word {
             NO_PASSWORD if self.name == DEFAULT_USER => self.is_open = true,
             NO_PASSWORD => return Err("only the user default can be without a password"),
+            _ if word.starts_with("$argon2") => {
+                self.slow_hashes.push(word.parse()?);
+                self.has_password = true;
+            }
             _ if word.contains(':') => self.grants.push(word.parse()?),
-            _ => return Err("expected sha256:HASH, a grant such as read,write:carts, or nopass"),
+            _ => {
+                return Err(
+                    "expected sha256:HASH, $argon2id$…, a grant such as read,write:carts, or nopass",
+                );
+            }
         }
         Ok(None)
     }
@@ -250,6 +301,13 @@ impl PasswordHash {
     #[must_use]
     pub fn of(password: &[u8]) -> Self {
         Self(Sha256::digest(password).into())
+    }
+
+    /// A hash that tells all pairs apart.
+    pub(super) fn of_pair(name: Option<&[u8]>, password: &[u8]) -> Self {
+        let length = name.map_or(usize::MAX, <[u8]>::len).to_le_bytes();
+        let named = Sha256::new().chain_update(length).chain_update(name.unwrap_or_default());
+        Self(named.chain_update(password).finalize().into())
     }
 
     /// A new password of 192 random bits, and its hash.

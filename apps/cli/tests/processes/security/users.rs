@@ -23,18 +23,18 @@ const ORDERS: [&str; 7] = [
 ];
 
 /// One node, and the passwords of its users. The default user is shut.
-struct Guarded {
-    cluster: Growing,
-    folder: TempDir,
+pub(super) struct Guarded {
+    pub cluster: Growing,
+    pub folder: TempDir,
     reader: String,
     writer: String,
     /// May do anything but give orders to the cluster.
-    tenant: String,
+    pub tenant: String,
     admin: String,
 }
 
 impl Guarded {
-    fn start() -> Self {
+    pub fn start() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let users = [
             "reader read:default",
@@ -55,15 +55,28 @@ impl Guarded {
         Self { cluster, folder, reader, writer, tenant, admin }
     }
 
-    fn http(&self, password: &str) -> Client {
+    pub fn http(&self, password: &str) -> Client {
         self.cluster.client(0).with_header(&format!("authorization: Bearer {password}"))
     }
 
-    fn redis(&self) -> Redis {
+    pub fn redis(&self) -> Redis {
         Redis(connect(self.cluster.resp(0)))
     }
 
-    fn redis_as(&self, user: &str, password: &str) -> Redis {
+    /// Adds a user, and returns its password once the node knows it.
+    pub fn add(&self, name_and_grants: &str) -> String {
+        let password = add_user(self.folder.path(), name_and_grants);
+        until("it is known", PATIENCE, || {
+            self.http(&password).get("/metrics").unwrap().status == 200
+        });
+        password
+    }
+
+    pub fn has_logged(&self, words: &[&str]) -> bool {
+        self.cluster.said(0).lines().any(|line| words.iter().all(|word| line.contains(word)))
+    }
+
+    pub fn redis_as(&self, user: &str, password: &str) -> Redis {
         let mut redis = self.redis();
         assert_eq!(redis.ask(&format!("AUTH {user} {password}")), "+OK");
         redis
@@ -111,9 +124,7 @@ fn over_http_each_user_has_its_own_rights_and_no_others() {
     );
     fail(&format!("repair {at} --user admin --password {}", node.admin), "no other owner");
 
-    let has_line = |words: [&str; 3]| {
-        node.cluster.said(0).lines().any(|line| words.iter().all(|word| line.contains(word)))
-    };
+    let has_line = |words: [&str; 3]| node.has_logged(&words);
     until("the order is logged", PATIENCE, || has_line(["ordered", "admin", "POST /v1/repair"]));
     assert!(has_line(["refused", "tenant", "POST /v1/leave"]));
     assert!(!has_line(["ordered", "tenant", ""]));

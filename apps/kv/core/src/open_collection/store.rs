@@ -16,12 +16,10 @@ use crate::head::page::Page;
 use crate::head::{CollectionError, Head, Id, Kind};
 use crate::history::Event;
 use crate::keyspace::Keyspace;
-use crate::long_key;
 use crate::namespace::Namespace;
 use crate::record::{Expiry, Found, RecordKey};
+use crate::{long_key, steps};
 
-/// Taking a page apart costs about so many times as much as copying it.
-const PAGE_WORK: u64 = 16;
 /// A page is read with so much room, so that a small entry is added without moving it.
 const SPARE_BYTES: usize = 64;
 
@@ -230,7 +228,7 @@ impl Source for Lent<'_, '_, '_> {
         let stored = keys.records.get(&key)?;
         let mut page = Vec::with_capacity(stored.len() + SPARE_BYTES);
         page.extend_from_slice(stored);
-        keys.work_bytes += page.len() as u64 * PAGE_WORK;
+        keys.records.charge(steps::read(page.len()));
         Some(page)
     }
 
@@ -245,6 +243,14 @@ impl Source for Lent<'_, '_, '_> {
         while let Some(key) = left.next() {
             keys.records.prefetch(&key, left.clone());
         }
+    }
+
+    fn charge(&self, steps: u64) {
+        self.keys.borrow().records.charge(steps);
+    }
+
+    fn matches(&self, pattern: &[u8], text: &[u8]) -> bool {
+        steps::matches(self.keys.borrow().records, pattern, text)
     }
 
     fn read_bytes_max(&self) -> u64 {

@@ -17,6 +17,7 @@ use crate::head::CollectionError;
 use crate::head::CollectionError::Damaged;
 use crate::head::Id;
 use crate::head::page::{LEAF_BYTES_MAX, Page, Weight};
+use crate::steps;
 use cursor::Cursor;
 use held::Held;
 
@@ -44,6 +45,14 @@ pub(crate) trait Source {
 
     /// Loads those of these pages that are evicted, all at once.
     fn prefetch(&self, id: &Id, numbers: &[u64]);
+
+    /// Counts a command's [work](crate::steps). A source that serves no command need not.
+    fn charge(&self, _steps: u64) {}
+
+    /// Matches a glob, and counts that.
+    fn matches(&self, pattern: &[u8], text: &[u8]) -> bool {
+        crate::glob::matches(pattern, text)
+    }
 
     /// How many bytes of entries one command may collect.
     fn read_bytes_max(&self) -> u64;
@@ -189,6 +198,11 @@ impl<'s> Tree<'s> {
         Ok(first)
     }
 
+    /// Whether `text` matches a client's glob.
+    pub fn matches(&self, pattern: &[u8], text: &[u8]) -> bool {
+        self.pages.reader.source.matches(pattern, text)
+    }
+
     /// Checks that a command may collect so many bytes.
     pub fn check_read(&self, bytes: u64) -> Result<()> {
         let bytes_max = self.pages.reader.source.read_bytes_max();
@@ -214,7 +228,9 @@ impl<'s> Tree<'s> {
             entries.push((key.to_vec(), value.to_vec()));
             if bytes > bytes_max { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         })?;
-        self.check_read(bytes).map(|()| entries)
+        self.check_read(bytes)?;
+        self.pages.reader.source.charge(steps::entries(entries.len() as u64, bytes));
+        Ok(entries)
     }
 
     /// Visits the entries of those of these ranks that exist, until told to stop.

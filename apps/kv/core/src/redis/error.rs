@@ -6,6 +6,8 @@ use crate::head::CollectionError;
 use crate::redis::Value;
 use crate::unmet::{TooLarge, Unmet};
 
+const TOO_MUCH_WORK: &str = "nothing was done: a command or a transaction may take";
+
 /// Why a command on keys fails.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[doc(hidden)]
@@ -68,6 +70,8 @@ pub enum CommandError {
     NoLua,
     #[error("the replies of one transaction or script have at most {0} bytes")]
     ReplyTooLarge(u64),
+    #[error("{TOO_MUCH_WORK} {0} steps: do it in parts, or raise requests.steps_max")]
+    TooMuchWork(u64),
     #[error(transparent)]
     TooLarge(#[from] TooLarge),
     #[error(transparent)]
@@ -95,7 +99,7 @@ impl CommandError {
             #[cfg(feature = "lua")]
             Self::ForeignKey => "CROSSSLOT",
             Self::NoScript => "NOSCRIPT",
-            Self::TooLarge(_) | Self::ReplyTooLarge(_) => "TOOLARGE",
+            Self::TooLarge(_) | Self::ReplyTooLarge(_) | Self::TooMuchWork(_) => "TOOLARGE",
             _ => "ERR",
         }
     }
@@ -112,11 +116,18 @@ impl CommandError {
             | Self::Untracked(_)
             | Self::CrossSlot
             | Self::ReplyTooLarge(_)
+            | Self::TooMuchWork(_)
             | Self::TooLarge(_)
             | Self::Reserved => true,
             _ => false,
         }
     }
+}
+
+/// Whether `reply` is that of [`CommandError::TooMuchWork`].
+pub(crate) fn is_too_much_work(reply: &Value) -> bool {
+    let Value::Error(text) = reply else { return false };
+    text.strip_prefix(b"TOOLARGE ").is_some_and(|it| it.starts_with(TOO_MUCH_WORK.as_bytes()))
 }
 
 impl From<Unmet> for CommandError {

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use peer_ring_core::planted;
+use peer_ring_core::work::TooMuchWork;
 
 use crate::change::{Edit, increment};
 use crate::head::CollectionError;
@@ -18,6 +19,7 @@ use crate::redis::together::OneByOne;
 use crate::redis::{
     CommandError, KeyOp, Op, PIPELINE, SetOp, TRANSACTION, Value, WatchedState, float, query,
 };
+use crate::steps;
 
 /// Runs the commands of one program.
 pub(crate) struct Runner<'k, 'a, 'r> {
@@ -28,6 +30,9 @@ pub(crate) struct Runner<'k, 'a, 'r> {
     fresh: Option<Expiry>,
     /// What its scripts publish: commands for the front.
     pub published: Vec<Vec<Bytes>>,
+    /// How many scripts it has run.
+    #[cfg_attr(not(feature = "lua"), expect(dead_code, reason = "only scripts count"))]
+    pub scripts: u32,
 }
 
 /// What a program has done.
@@ -42,7 +47,8 @@ impl Program {
     /// Runs all commands, unless a watched key has changed.
     ///
     /// As in Redis, a command's own error does not undo the others. One that meets a [limit](CommandError::is_a_limit)
-    /// undoes all, unless they are only neighbours in a pipeline.
+    /// undoes all, unless they are only neighbours in a pipeline. Too much work undoes those too, and their front sends them
+    /// again one by one.
     pub(crate) fn run(mut self, keys: &mut Keyspace<'_, '_>) -> Ran {
         if !self.watched.iter().all(|it| it.is_unchanged(keys)) {
             return Ran { replies: None, published: Vec::new() };
@@ -63,54 +69,64 @@ impl Program {
             is_piped || count > 1 && self.ops.iter().all(|op| matches!(op, Op::Collection(_)));
         let after = |ms| Expiry(keys.records.wall().after(Duration::from_millis(ms)).0);
         let (fresh, position) = (self.ttl_ms.map(after), self.position);
-        let mut runner = Runner { keys, position, fresh, published: Vec::new() };
+        let mut runner = Runner { keys, position, fresh, published: Vec::new(), scripts: 0 };
         // All replies travel in one message.
-        let mut room = 2 * self.sizes.value_bytes_max as usize;
-        let (mut replies, mut ops) = (Vec::with_capacity(self.ops.len()), self.ops.into_iter());
-        while ops.len() > 0 {
-            match runner.run_together(ops.as_slice(), room) {
-                Ok(together) => {
-                    ops.nth(together.len() - 1);
-                    room -= together.iter().map(Value::bytes).sum::<usize>();
-                    replies.extend(together);
-                }
-                Err(OneByOne(alone)) => {
-                    for op in ops.by_ref().take(alone) {
-                        let reply = match runner.run(op, room) {
-                            Err(error)
-                                if error.is_a_limit()
-                                    && planted!(
-                                        "limit-keeps-earlier-writes",
-                                        !is_pipeline,
-                                        false
-                                    ) =>
-                            {
-                                runner.keys.records.discard_writes();
-                                let wanted = if is_marked { 1 } else { count };
-                                return Ran {
-                                    replies: Some(vec![error.into(); wanted]),
-                                    published: Vec::new(),
-                                };
-                            }
-                            Err(error) if planted!("limit-undoes-its-neighbours") => {
-                                runner.keys.records.discard_writes();
-                                error.into()
-                            }
-                            reply => reply.unwrap_or_else(Value::from),
-                        };
-                        room = room.saturating_sub(reply.bytes());
-                        replies.push(reply);
-                    }
-                }
+        let room = 2 * self.sizes.value_bytes_max as usize;
+        let ran = TooMuchWork::catch(|| runner.run_all(self.ops, room, is_pipeline));
+        match ran.unwrap_or_else(|it| Err(CommandError::TooMuchWork(it.steps_max))) {
+            Ok(replies) => Ran { replies: Some(replies), published: runner.published },
+            Err(error) => {
+                runner.keys.records.discard_writes();
+                let wanted = if is_marked { 1 } else { count };
+                Ran { replies: Some(vec![error.into(); wanted]), published: Vec::new() }
             }
         }
-        Ran { replies: Some(replies), published: runner.published }
     }
 }
 
 impl<'a, 'r> Runner<'_, 'a, 'r> {
+    /// Runs commands whose replies may have `room` bytes together. The error is the limit that undoes all.
+    fn run_all(
+        &mut self,
+        ops: Vec<Op>,
+        mut room: usize,
+        is_pipeline: bool,
+    ) -> Result<Vec<Value>, CommandError> {
+        let (mut replies, mut ops) = (Vec::with_capacity(ops.len()), ops.into_iter());
+        while ops.len() > 0 {
+            let alone = match self.run_together(ops.as_slice(), room) {
+                Ok(together) => {
+                    ops.nth(together.len() - 1);
+                    room -= together.iter().map(Value::bytes).sum::<usize>();
+                    replies.extend(together);
+                    continue;
+                }
+                Err(OneByOne(alone)) => alone,
+            };
+            for op in ops.by_ref().take(alone) {
+                let reply = match self.run(op, room) {
+                    Err(error)
+                        if error.is_a_limit()
+                            && planted!("limit-keeps-earlier-writes", !is_pipeline, false) =>
+                    {
+                        return Err(error);
+                    }
+                    Err(error) if planted!("limit-undoes-its-neighbours") => {
+                        self.keys.records.discard_writes();
+                        error.into()
+                    }
+                    reply => reply.unwrap_or_else(Value::from),
+                };
+                room = room.saturating_sub(reply.bytes());
+                replies.push(reply);
+            }
+        }
+        Ok(replies)
+    }
+
     /// Runs one command, whose reply may have `room` bytes.
     pub fn run(&mut self, op: Op, room: usize) -> Result<Value, CommandError> {
+        self.keys.records.charge(steps::COMMAND);
         let too_large = CommandError::ReplyTooLarge(2 * u64::from(self.keys.sizes.value_bytes_max));
         if let Op::Values(keys) | Op::Count(keys) | Op::Delete(keys) = &op {
             self.keys.prefetch(keys);

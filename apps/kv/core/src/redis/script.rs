@@ -12,16 +12,19 @@ mod budget;
 mod compiled;
 mod json;
 mod msgpack;
+mod pattern;
 mod values;
 
 use std::cell::Cell;
 use std::rc::Rc;
 
 use bytes::Bytes;
+use mlua::state::{GcIncParams, GcMode};
 use mlua::{
     FromLuaMulti, Function, HookTriggers, IntoLuaMulti, Lua, LuaOptions, MultiValue, RegistryKey,
     StdLib, VmState,
 };
+use peer_ring_core::work::{BYTES_A_STEP, STEPS_MAX, TooMuchWork};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::long_key;
@@ -30,8 +33,9 @@ use crate::redis::parse::{Input, Source};
 use crate::redis::row::{Handler, PlannedCommand};
 use crate::redis::run::Runner;
 use crate::redis::{Call, CommandError, Value, position};
-use budget::{Budget, COPIED_BYTES_A_STEP, PARSED_BYTES_A_STEP, STEPS_MAX};
+use budget::{Budget, PARSED_BYTES_A_STEP};
 use compiled::Compiled;
+use pattern::Search;
 
 /// The limits of one run.
 const MEMORY_BYTES_MAX: usize = 128 << 20;
@@ -39,8 +43,14 @@ const PUBLISHED_MAX: usize = 1_000;
 const PUBLISHED_BYTES_MAX: usize = 1 << 20;
 /// The size limit of a script's text.
 const SOURCE_BYTES_MAX: usize = 1 << 20;
-/// How many steps pass between two looks at the limits.
+/// How many steps pass between two looks at the limits, and how many while the state is large. One instruction on a large
+/// string may take many milliseconds.
 const STEPS_A_LOOK: u32 = 200;
+const STEPS_A_CLOSE_LOOK: u32 = 4;
+/// Beginning a script, or calling a command from it.
+const CALL_STEPS: u64 = 200;
+/// Each comparison of a Lua pattern is made twice.
+const COMPARISONS_A_STEP: u64 = 8;
 /// A state that has grown beyond this is dropped after its run.
 const KEPT_BYTES_MAX: usize = 8 << 20;
 /// A key or an argument takes less than this in Lua, besides its bytes.
@@ -55,6 +65,9 @@ struct Engine {
     lua: Lua,
     compile: Function,
     run: Function,
+    /// Has the sandbox report when the state has become large.
+    watch_size: Function,
+    is_large: Rc<Cell<bool>>,
     budget: Rc<Budget>,
     compiled: Compiled,
 }
@@ -67,7 +80,10 @@ pub(crate) fn digest(source: &[u8]) -> String {
 /// Checks that `source` is a script. The error is the reply that says why not.
 pub(crate) fn check(source: &[u8]) -> Result<(), Value> {
     may_write(source)?;
-    with_engine(|engine| engine.compile(source).map(drop))
+    with_engine(|engine, _| {
+        engine.budget.renew((0, STEPS_MAX), false);
+        engine.compile(source).map(drop)
+    })
 }
 
 /// Whether a script may write, by the flags in a first line such as `#!lua flags=no-writes`.
@@ -105,15 +121,22 @@ impl Runner<'_, '_, '_> {
     /// It was stopped, or has failed after it missed something that Redis has.
     pub(super) fn eval(&mut self, call: &Call) -> Result<Value, CommandError> {
         let mut is_ours = false;
-        let result = with_engine(|engine| {
+        self.keys.records.charge(CALL_STEPS + call.source.len() as u64 / BYTES_A_STEP);
+        self.scripts += 1;
+        let result = with_engine(|engine, is_new| {
+            let (steps, steps_max) = self.keys.records.steps();
+            engine.budget.renew((steps.get(), steps_max), self.scripts > 1 && !is_new);
             let script = engine.compile(&call.source)?;
             let may_write = call.may_write && may_write(&call.source)?;
             let result = engine.budget.guard(engine.call(&script, self, call, may_write));
             let reply = result.unwrap_or_else(|cause| failure(&cause));
+            engine.budget.settle_finally(self.keys.records);
             let stop = engine.budget.take_stop();
             is_ours = stop.is_some() || engine.budget.has_missed();
             Ok(stop.unwrap_or(reply))
         });
+        // In a full turn the script has had only a few steps, and fails as overloaded.
+        _ = TooMuchWork::catch(|| self.keys.records.charge(0));
         match result.unwrap_or_else(|error| error) {
             Value::Error(text) if is_ours => Err(CommandError::Stopped(text)),
             reply => Ok(reply),
@@ -121,13 +144,29 @@ impl Runner<'_, '_, '_> {
     }
 }
 
-fn with_engine<T>(work: impl FnOnce(&mut Engine) -> Result<T, Value>) -> Result<T, Value> {
-    let new = || Engine::new().map(Box::new).map_err(|cause| failure(&cause));
-    let mut engine = ENGINE.take().map_or_else(new, Ok)?;
-    engine.budget.renew();
-    let result = work(&mut engine);
-    ENGINE.set(Some(engine).filter(|engine| engine.lua.used_memory() <= KEPT_BYTES_MAX));
+/// Lends the thread's engine, and tells whether that is new.
+fn with_engine<T>(work: impl FnOnce(&mut Engine, bool) -> Result<T, Value>) -> Result<T, Value> {
+    let new = || Engine::new().map(|it| (Box::new(it), true)).map_err(|cause| failure(&cause));
+    let (mut engine, is_new) = ENGINE.take().map_or_else(new, |it| Ok((it, false)))?;
+    let result = work(&mut engine, is_new);
+    let is_kept = |it: &Engine| {
+        it.lua.used_memory() <= KEPT_BYTES_MAX && (!it.is_large.get() || it.begin_small().is_ok())
+    };
+    ENGINE.set(Some(engine).filter(|it| is_kept(it)));
     result
+}
+
+/// Sets how often the limits are looked at, and how the state's garbage is collected.
+///
+/// A small state is collected at once, whenever it has doubled. So its growth is noticed before the next instruction. A large
+/// one is collected in steps, which hold up no look.
+fn pace(lua: &Lua, budget: &Rc<Budget>, is_large: bool) -> mlua::Result<()> {
+    let (steps, multiplier) = if is_large { (STEPS_A_CLOSE_LOOK, 200) } else { (STEPS_A_LOOK, 0) };
+    lua.gc_set_mode(GcMode::Incremental(GcIncParams::default().step_multiplier(multiplier)));
+    let budget = Rc::clone(budget);
+    lua.set_global_hook(HookTriggers::new().every_nth_instruction(steps), move |_, _| {
+        budget.spend(steps.into()).map(|()| VmState::Continue)
+    })
 }
 
 impl Engine {
@@ -136,7 +175,17 @@ impl Engine {
         let options = LuaOptions::new().catch_rust_panics(false);
         let lua = Lua::new_with(StdLib::STRING | StdLib::TABLE | StdLib::MATH, options)?;
         lua.set_memory_limit(MEMORY_BYTES_MAX)?;
-        let (budget, host) = (Rc::new(Budget::new()), lua.create_table()?);
+        let (budget, host) = (Rc::<Budget>::default(), lua.create_table()?);
+        budget.renew((0, STEPS_MAX), false);
+        let (own, is_large) = (Rc::clone(&budget), Rc::<Cell<bool>>::default());
+        let noted = Rc::clone(&is_large);
+        let grown = move |lua: &Lua, ()| {
+            noted.set(true);
+            pace(lua, &own, true)
+        };
+        host.set("grown", lua.create_function(grown)?)?;
+        let own = Rc::clone(&budget);
+        host.set("search", lua.create_function(move |_, it| pay_for_search(&own, it))?)?;
         let own = Rc::clone(&budget);
         host.set("spend", lua.create_function(move |_, steps: f64| own.spend(steps as u64))?)?;
         let own = Rc::clone(&budget);
@@ -152,25 +201,27 @@ impl Engine {
         host.set("too_much_memory", too_much_memory())?;
         host.set(
             "sha1hex",
-            charged(&lua, &budget, |_, text: mlua::LuaString| Ok(digest(&text.as_bytes())))?,
+            charged(&lua, &budget, |_, _, text: mlua::LuaString| Ok(digest(&text.as_bytes())))?,
         )?;
         host.set("scramble", lua.create_function(|_, seed: f64| Ok(scramble(seed.to_bits())))?)?;
-        host.set("steps_max", STEPS_MAX)?;
         host.set("encode", charged(&lua, &budget, json::encode)?)?;
-        let own = Rc::clone(&budget);
-        let decode =
-            move |lua: &Lua, text: mlua::LuaString| json::decode(lua, &text.as_bytes(), &own);
-        host.set("decode", charged(&lua, &budget, decode)?)?;
+        host.set("decode", charged(&lua, &budget, json::decode)?)?;
         host.set("pack", charged(&lua, &budget, msgpack::pack)?)?;
         host.set("unpack", charged(&lua, &budget, msgpack::unpack)?)?;
         host.set("null", mlua::Value::NULL)?;
         let sandbox = lua.load(include_str!("script/sandbox.lua")).set_name("=sandbox");
-        let (compile, run) = sandbox.call(host)?;
-        let of_hook = Rc::clone(&budget);
-        lua.set_hook(HookTriggers::new().every_nth_instruction(STEPS_A_LOOK), move |_, _| {
-            of_hook.spend(STEPS_A_LOOK.into()).map(|()| VmState::Continue)
-        })?;
-        Ok(Self { lua, compile, run, budget, compiled: Compiled::default() })
+        let (compile, run, watch_size) = sandbox.call(host)?;
+        let compiled = Compiled::default();
+        let engine = Self { lua, compile, run, watch_size, is_large, budget, compiled };
+        engine.begin_small().map(|()| engine)
+    }
+
+    fn begin_small(&self) -> mlua::Result<()> {
+        self.budget.renew((0, STEPS_MAX), true);
+        self.is_large.set(false);
+        self.lua.gc_collect()?;
+        pace(&self.lua, &self.budget, false)?;
+        self.watch_size.call(())
     }
 
     fn compile(&mut self, source: &[u8]) -> Result<Rc<RegistryKey>, Value> {
@@ -206,10 +257,14 @@ impl Engine {
         let seed = scramble(stamp ^ runner.position);
         let (is_done, result): (bool, mlua::Value) = self.lua.scope(|scope| {
             let command = |lua: &Lua, words: MultiValue| {
-                self.budget.spend(STEPS_A_LOOK.into())?;
-                let before = runner.keys.work_bytes;
-                let reply =
-                    values::words(&words).and_then(|words| command(runner, &words, may_write));
+                self.budget.spend(CALL_STEPS)?;
+                self.budget.settle(runner.keys.records);
+                let reply = TooMuchWork::catch(|| {
+                    values::words(&words).and_then(|words| command(runner, &words, may_write))
+                });
+                self.budget.settle(runner.keys.records);
+                self.budget.spend(0)?;
+                let reply = reply.expect("too much work has stopped the script");
                 let reply = match reply {
                     Ok(reply) | Err(Failed::Own(reply)) => reply,
                     Err(Failed::Missed(reply)) => {
@@ -218,8 +273,7 @@ impl Engine {
                     }
                     Err(Failed::Limit(reply)) => return Err(self.budget.stop(reply)),
                 };
-                let bytes = runner.keys.work_bytes - before + reply.bytes() as u64;
-                self.budget.spend(bytes / COPIED_BYTES_A_STEP)?;
+                self.budget.spend(reply.bytes() as u64 / BYTES_A_STEP)?;
                 self.budget.guard(values::to_lua(lua, reply))
             };
             let words = call.keys.iter().chain(&call.arguments);
@@ -270,7 +324,7 @@ impl Engine {
 fn charged<A: FromLuaMulti, R: IntoLuaMulti>(
     lua: &Lua,
     budget: &Rc<Budget>,
-    function: impl Fn(&Lua, A) -> mlua::Result<R> + 'static,
+    function: impl Fn(&Lua, &Budget, A) -> mlua::Result<R> + 'static,
 ) -> mlua::Result<Function> {
     let budget = Rc::clone(budget);
     lua.create_function(move |lua, arguments: MultiValue| {
@@ -281,10 +335,32 @@ fn charged<A: FromLuaMulti, R: IntoLuaMulti>(
             )
         };
         charge(&arguments)?;
-        let results = function(lua, A::from_lua_multi(arguments, lua)?);
+        let results = function(lua, &budget, A::from_lua_multi(arguments, lua)?);
         let results = budget.guard(results.and_then(|it| it.into_lua_multi(lua)))?;
         charge(&results).map(|()| results)
     })
+}
+
+/// The text and the pattern, and then the fields of a [`Search`].
+type SearchArguments = (mlua::LuaString, mlua::LuaString, f64, bool, f64, f64);
+
+/// Charges for a search that Lua is about to make.
+fn pay_for_search(
+    budget: &Budget,
+    (text, pattern, start, has_anchors, matches_max, replacement_bytes): SearchArguments,
+) -> mlua::Result<()> {
+    let (matches_max, replacement_bytes) = (matches_max as u64, replacement_bytes as u64);
+    let search = Search { start: start as usize, has_anchors, matches_max, replacement_bytes };
+    let max = budget.left().saturating_add(1).saturating_mul(COMPARISONS_A_STEP);
+    let comparisons = search.comparisons(&text.as_bytes(), &pattern.as_bytes(), max);
+    // Of many cheap searches, the last is not to blame.
+    if comparisons == max && max > STEPS_MAX {
+        let (pattern, bytes) = (pattern.to_string_lossy(), text.as_bytes().len());
+        _ = budget.stop(error(format_args!(
+            "ERR the script was stopped: the pattern '{pattern}' may take too long on {bytes} bytes"
+        )));
+    }
+    budget.spend(comparisons / COMPARISONS_A_STEP)
 }
 
 /// Why a script's command has not run. Each has the error reply.
@@ -309,7 +385,7 @@ fn command(
     words: &[Bytes],
     may_write: bool,
 ) -> Result<Value, Failed> {
-    runner.keys.work_bytes += words.iter().map(|it| it.len() as u64).sum::<u64>();
+    runner.keys.records.charge(words.iter().map(|it| 1 + it.len() as u64 / BYTES_A_STEP).sum());
     if [&b"PUBLISH"[..], b"SPUBLISH"].iter().any(|name| words[0].eq_ignore_ascii_case(name)) {
         return publish(runner, words, may_write);
     }

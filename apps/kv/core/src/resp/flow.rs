@@ -112,6 +112,12 @@ impl FlowControl {
         self.held_bytes
     }
 
+    /// The bytes of the requests in flight.
+    #[inline]
+    pub fn request_bytes(&self) -> usize {
+        self.request_bytes
+    }
+
     /// The maximum total size of the values in one reply.
     pub fn values_bytes_max(&self) -> u32 {
         self.limits.output_bytes_max / 2

@@ -6,12 +6,13 @@ use peer_ring_core::key::Partitions;
 use peer_ring_fronts::Writer;
 use peer_ring_fronts::class::Outcome;
 use peer_ring_fronts::resp::failure::fail;
+use peer_ring_fronts::resp::refusal::Refusal;
 
 use super::node::NodeRequests;
 use super::refusal::RequestRefusal;
 use super::reply_format::{StoreResult, write_value};
 use crate::cursor::Cursor;
-use crate::glob;
+use crate::glob::{self, TooCostly};
 use crate::listing::{Listed, Listing};
 
 /// How many keys are listed at once for `KEYS`, and for `RANDOMKEY`.
@@ -115,7 +116,9 @@ impl KeySearch {
                 return Some(Listing::new(self.partitions, next, ANY_AT_ONCE));
             }
         };
-        for key in keys.into_iter().filter(|key| glob::matches(pattern, key)) {
+        let matching = glob::matching(pattern, keys, |key| key, glob::COMPARISONS_MAX);
+        let refuse = |why: &TooCostly| Some(Problem::Refused(Refusal::from(*why).into()));
+        for key in matching.inspect_err(|why| self.problem = refuse(why)).ok()? {
             self.held_bytes += key.len() + KEY_OVERHEAD_BYTES;
             requests.flow.hold(key.len() + KEY_OVERHEAD_BYTES);
             self.keys.push(key);

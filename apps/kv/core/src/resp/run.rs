@@ -1,6 +1,7 @@
 //! A **run**: neighbours in a pipeline that travel as one change. Each has its own reply, and its own errors.
 //!
-//! The store refuses a change as a whole, for instance when one of its commands needs memory that is not there. Nothing
+//! The store refuses a change as a whole, for instance when one of its commands needs memory that is not there, or
+//! together they are too much work. Nothing
 //! has then happened, so the commands are sent again, one after the other.
 
 use peer_ring_core::failure::Failure;
@@ -8,7 +9,7 @@ use peer_ring_core::failure::Failure;
 use super::node::NodeRequests;
 use super::reply_format::StoreResult;
 use crate::app::Reply;
-use crate::redis::{Op, PIPELINE, Program};
+use crate::redis::{Op, PIPELINE, Program, is_too_much_work};
 
 /// The part in the tag of a command that is sent again. That of a whole run is its length, which is less.
 const ALONE: u32 = 1 << 16;
@@ -38,7 +39,7 @@ impl SentRun {
         let ops = &mut self.program.ops;
         if part == ALONE {
             take(answer);
-        } else if answer.as_ref().is_err_and(may_be_of_one_command) {
+        } else if answer.as_ref().map_or_else(may_be_of_one_command, was_too_much_work) {
             ops.drain(..ops.len() - part as usize);
         } else {
             share_out(answer, part as usize, take);
@@ -73,6 +74,10 @@ fn may_be_of_one_command(failure: &Failure) -> bool {
             | Failure::UnreadableRecord
             | Failure::Panicked
     )
+}
+
+fn was_too_much_work(reply: &Reply) -> bool {
+    matches!(reply, Reply::Redis(Some(replies)) if replies.first().is_some_and(is_too_much_work))
 }
 
 /// Gives `take` the answer to each of the `count` commands of a run, in order.

@@ -7,6 +7,7 @@ use peer_ring_core::key::Partitions;
 use peer_ring_fronts::Writer;
 use peer_ring_fronts::class::Outcome;
 use peer_ring_fronts::resp::failure::fail;
+use peer_ring_fronts::resp::refusal::Refusal;
 
 use super::node::NodeRequests;
 use super::reply_format::StoreResult;
@@ -118,7 +119,10 @@ impl Scan {
         }
         let mut listed = self.listing.finish_under(self.ended_under.unwrap_or_default());
         if let Some(pattern) = &self.pattern {
-            listed.keys.retain(|key| glob::matches(pattern, key));
+            match glob::matching(pattern, listed.keys, |key| key, glob::COMPARISONS_MAX) {
+                Ok(keys) => listed.keys = keys,
+                Err(why) => return Refusal::from(why).write(writer),
+            }
         }
         write_page(listed.next, &listed.keys, writer);
         Outcome::Done

@@ -45,7 +45,7 @@ impl<N: SessionNode> Session<N> {
     /// Prepares a module's request for the end of a transaction.
     pub(super) fn defer(&self, at: usize, request: &Request) -> Result<Deferred, RequestRefusal> {
         let ModuleCommand { module, handler, .. } = &self.state.front.modules[at];
-        self.state.access.check_module(module, handler.as_ref())?;
+        self.state.access.check_module(module, handler.as_ref(), request)?;
         Ok(handler.defer(request).map_err(Refusal::OfModule)?)
     }
 }

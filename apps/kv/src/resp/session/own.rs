@@ -27,15 +27,18 @@ impl<N: SessionNode> Session<N> {
     /// Starts a request that does not involve the store.
     pub(super) fn start_local(&mut self, row: &'static Row, request: Request) -> NextAction {
         let Handler::Session(command) = row.handler else { unreachable!("any other has a plan") };
+        if let Err(refusal) = Refusal::unless_short(row.spec.name, &request) {
+            self.refuse(row.index, &refusal.into());
+            return NextAction::Go;
+        }
         let (front, client) = (Arc::clone(&self.state.front), Arc::clone(&self.state.client));
         match command {
             SessionCommand::Acl => {
                 self.write_local(row, |writer| write_acl(&request, &client, &front, writer))
             }
-            SessionCommand::Auth => match self.state.auth(&request) {
-                Ok(()) => self.write_status(row, "OK"),
-                Err(refusal) => self.refuse(row.index, &refusal.into()),
-            },
+            SessionCommand::Auth | SessionCommand::Hello => {
+                return NextAction::Perform(Work::LogIn(row, request));
+            }
             SessionCommand::Client => {
                 self.note_caching(&request);
                 if let Some(tracking) = self.start_tracking(&request) {
@@ -55,13 +58,6 @@ impl<N: SessionNode> Session<N> {
                     write_config(&request, (&front, &namespace), bytes_max, writer)
                 });
             }
-            SessionCommand::Hello => match self.state.hello(&request) {
-                Ok(()) => self.write_now(row.index, |writer| {
-                    write_hello(client.id(), writer);
-                    Outcome::Done
-                }),
-                Err(refusal) => self.refuse(row.index, &refusal.into()),
-            },
             SessionCommand::Info => return NextAction::Perform(Work::Info(request)),
             SessionCommand::Quit => {
                 self.write_status(row, "OK");
@@ -81,6 +77,26 @@ impl<N: SessionNode> Session<N> {
             SessionCommand::Unwatch => self.unwatch(row),
         }
         NextAction::Go
+    }
+
+    /// Answers `AUTH` or `HELLO`. Returns whether it has refused, which may have taken long.
+    pub(in crate::resp) async fn log_in(&mut self, row: &'static Row, request: &Request) -> bool {
+        let is_hello = matches!(row.handler, Handler::Session(SessionCommand::Hello));
+        let result = match is_hello {
+            true => self.state.hello(request).await,
+            false => self.state.auth(request).await,
+        };
+        self.begin_turn();
+        let (id, is_refused) = (self.state.client.id(), result.is_err());
+        match result {
+            Ok(()) if is_hello => self.write_now(row.index, |writer| {
+                write_hello(id, writer);
+                Outcome::Done
+            }),
+            Ok(()) => self.write_status(row, "OK"),
+            Err(refusal) => self.refuse(row.index, &refusal.into()),
+        }
+        is_refused
     }
 
     /// Writes the reply to `INFO`.

@@ -202,13 +202,13 @@ impl<N: SessionNode> Session<N> {
     }
 
     /// Whether a blocked client is still its user, and has the rights to take elements.
-    pub(in crate::resp) fn may_go_on(&mut self) -> bool {
-        let (before, had_password) = (self.state.access.rights(), self.state.access.has_password());
+    pub(in crate::resp) fn may_go_on(&mut self, attempts: &Attempts) -> bool {
+        let had_password = self.state.access.has_password();
         self.begin_turn();
-        had_password == self.state.access.has_password()
-            && [Rights::READ, Rights::WRITE]
-                .into_iter()
-                .all(|it| !before.contains(it) || self.state.access.rights().contains(it))
+        let (access, writes) = (&self.state.access, attempts.row.writes());
+        let needed = if writes { Rights::READ | Rights::WRITE } else { Rights::READ };
+        had_password == access.has_password()
+            && attempts.keys().all(|key| access.rights_on(key).contains(needed))
     }
 
     /// Writes the reply to a request that took attempts, of which the last took this time.

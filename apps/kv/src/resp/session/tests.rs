@@ -99,8 +99,13 @@ impl World {
         let namespaces = crate::Namespaces::new([(namespace.clone(), settings)].into());
         let store = Arc::new(StoreFront::new(&options.settings.resp, &namespace, &namespaces));
         let (security, commands) = (FrontSecurity::default(), crate::resp::commands(namespace));
-        let front =
-            RedisFront::new(&options, &security, address, commands, [("shop", module, None)]);
+        let front = RedisFront::new(
+            &options,
+            &security,
+            (address, Arc::default()),
+            commands,
+            [("shop", module, None)],
+        );
         let client = front.clients.enter(address, address);
         let node = Fake {
             asked: Vec::new(),
@@ -139,6 +144,7 @@ impl World {
                 NextAction::Perform(Work::Info(_)) => self.session.write_info("# Server"),
                 NextAction::Perform(Work::OnLevel(..)) => unreachable!("the namespace is plain"),
                 NextAction::Block(_) => unreachable!("no line blocks"),
+                NextAction::Perform(Work::LogIn { .. }) => unreachable!("no line logs in"),
                 NextAction::Module(..) | NextAction::Perform(Work::Track(_)) => {
                     unreachable!("no line is for a module")
                 }

@@ -44,6 +44,8 @@ fn scripts_get_the_replies_of_redis() {
         "return {{double = 1.5}, {double = 2}, {map = {a = 1}}, {set = {b = true}}, {big_number = '12'}}",
         "return {cjson.encode({0.1 + 0.2, 2 ^ 60, [5] = 1}), (pcall(cjson.encode, {[1001] = 1}))}",
         "return #string.match(' ' .. ('a'):rep(5000) .. ' ', '^%s*(.-)%s*$')",
+        "return #string.match(' ' .. ('word '):rep(4000), '^%s*(.-)%s*$')",
+        "return {select(3, string.match('a:' .. ('b'):rep(20000) .. ':c', '(.*):(.*):(.*)'))}",
         "#!lua flags=no-writes,allow-oom\nreturn {type(redis.pcall('DEL', KEYS[1]).err), redis.call('GET', KEYS[1])}",
         "#!python\nreturn 1",
         "#!lua flags=other\nreturn 1",

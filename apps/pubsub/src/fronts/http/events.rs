@@ -13,19 +13,30 @@ use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use super::problem::Problem;
-use crate::message::Delivery;
+use crate::message::{Delivery, Message};
 use crate::watch::WatchEvent;
 
 /// A quiet stream has a comment so often. Proxies then keep it open, and a client that is gone is noticed.
 const COMMENT_EVERY: Duration = Duration::from_secs(15);
 /// Events that are ready are sent together, up to about this size.
 const CHUNK_BYTES: usize = 32 << 10;
+/// A multiple of three, so that base64 pads only the last piece.
+const PIECE_BYTES: usize = 24 << 10;
 /// It tells a browser to reconnect after a second.
 const OPENING: &str = "retry: 1000\n\n";
 
 /// What is sent as an event.
 pub(super) trait AsEvent {
-    fn write(self, into: &mut String);
+    /// Writes the event, or its beginning if it is large.
+    fn write(self, into: &mut String) -> Option<Unfinished>;
+}
+
+/// A large message, which is encoded in pieces as its client reads. So its subscribers share one copy, however slow they are.
+pub(super) struct Unfinished {
+    message: Message,
+    is_text: bool,
+    /// The bytes of its content that were written.
+    written: usize,
 }
 
 /// Streams `events` while the client `is_allowed` to have them. An error is the last event, of the type `end`.
@@ -33,8 +44,14 @@ pub(super) fn respond<T: AsEvent + Send, E: Into<Problem> + Send>(
     events: impl Stream<Item = Result<T, E>> + Send + Unpin + 'static,
     is_allowed: impl Fn() -> bool + Send + 'static,
 ) -> Response {
-    let chunks = stream::unfold(Some((events, is_allowed)), |state| async {
-        let (mut events, is_allowed) = state?;
+    let chunks = stream::unfold(Some((events, is_allowed, None)), |state| async {
+        let (mut events, is_allowed, unfinished): (_, _, Option<Unfinished>) = state?;
+        if let Some(unfinished) = unfinished {
+            // A client that keeps up would never let the thread's other tasks run.
+            tokio::task::consume_budget().await;
+            let (text, unfinished) = unfinished.next_piece();
+            return Some((text, Some((events, is_allowed, unfinished))));
+        }
         let first = match timeout(COMMENT_EVERY, events.next()).await {
             Ok(event) => Some(event?),
             Err(_) => None,
@@ -47,7 +64,11 @@ pub(super) fn respond<T: AsEvent + Send, E: Into<Problem> + Send>(
         };
         while let Some(event) = next {
             match event {
-                Ok(event) => event.write(&mut text),
+                Ok(event) => {
+                    if let unfinished @ Some(_) = event.write(&mut text) {
+                        return Some((text, Some((events, is_allowed, unfinished))));
+                    }
+                }
                 Err(problem) => {
                     write_event(&mut text, "end", &problem.into_error().json());
                     return Some((text, None));
@@ -59,7 +80,7 @@ pub(super) fn respond<T: AsEvent + Send, E: Into<Problem> + Send>(
                 .flatten();
             next = ready.map(|it| it.map_err(Into::into));
         }
-        Some((text, Some((events, is_allowed))))
+        Some((text, Some((events, is_allowed, None))))
     });
     let body = stream::iter([OPENING.to_owned()]).chain(chunks).map(Ok::<_, Infallible>);
     let headers = [
@@ -71,20 +92,51 @@ pub(super) fn respond<T: AsEvent + Send, E: Into<Problem> + Send>(
 }
 
 impl AsEvent for Delivery {
-    fn write(self, into: &mut String) {
+    fn write(self, into: &mut String) -> Option<Unfinished> {
         let mut data = json!({});
         if self.is_gap() {
-            return write_event(into, "gap", &data);
+            write_event(into, "gap", &data);
+            return None;
         }
         add_bytes(&mut data, "topic", self.message.topic());
         self.pattern.iter().for_each(|pattern| add_bytes(&mut data, "pattern", pattern));
-        add_bytes(&mut data, "data", self.message.payload());
-        write_event(into, "message", &data);
+        let payload = self.message.payload();
+        if payload.len() <= PIECE_BYTES {
+            add_bytes(&mut data, "data", payload);
+            write_event(into, "message", &data);
+            return None;
+        }
+        let (fields, is_text) = (data.to_string(), str::from_utf8(payload).is_ok());
+        let (fields, name) =
+            (&fields[..fields.len() - 1], if is_text { "data" } else { "data_base64" });
+        // Appending can fail only for lack of memory.
+        let _ = write!(into, "event: message\ndata: {fields},\"{name}\":\"");
+        Some(Unfinished { message: self.message, is_text, written: 0 })
+    }
+}
+
+impl Unfinished {
+    fn next_piece(self) -> (String, Option<Self>) {
+        let rest = &self.message.payload()[self.written..];
+        let piece = &rest[..rest.len().min(PIECE_BYTES)];
+        let (mut text, bytes) = match piece.utf8_chunks().next().filter(|_| self.is_text) {
+            // A character that the piece cuts is left to the next.
+            Some(whole) => {
+                let quoted = Value::from(whole.valid()).to_string();
+                (quoted[1..quoted.len() - 1].to_owned(), whole.valid().len())
+            }
+            None => (BASE64_STANDARD.encode(piece), piece.len()),
+        };
+        if bytes < rest.len() {
+            return (text, Some(Self { written: self.written + bytes, ..self }));
+        }
+        text.push_str("\"}\n\n");
+        (text, None)
     }
 }
 
 impl AsEvent for WatchEvent {
-    fn write(self, into: &mut String) {
+    fn write(self, into: &mut String) -> Option<Unfinished> {
         // Appending can fail only for lack of memory.
         let _ = writeln!(into, "id: {}", self.cursor());
         match self {
@@ -112,6 +164,7 @@ impl AsEvent for WatchEvent {
                 write_event(into, "update", &data);
             }
         }
+        None
     }
 }
 

@@ -10,6 +10,7 @@ use crate::watch::WatchError;
 
 pub(super) enum Problem {
     Bad(String),
+    Denied(HttpError),
     NoBody,
     NoNamespace(String),
     NoRight,
@@ -26,6 +27,7 @@ impl Problem {
     pub fn into_error(self) -> HttpError {
         let (status, code) = match &self {
             Self::Bad(_) => (StatusCode::BAD_REQUEST, "bad_parameter"),
+            Self::Denied(error) => (error.status, error.code),
             Self::NoBody => (StatusCode::REQUEST_TIMEOUT, "no_body"),
             Self::NoNamespace(_) => (StatusCode::NOT_FOUND, "unknown_namespace"),
             Self::NoRight => (StatusCode::FORBIDDEN, "no_right"),
@@ -48,6 +50,7 @@ impl Problem {
         };
         let message = match self {
             Self::Bad(why) => why,
+            Self::Denied(error) => error.message.into_owned(),
             Self::NoBody => "the body was incomplete, or did not come in time".to_owned(),
             Self::NoNamespace(name) => format!("there is no namespace {name:.64?}"),
             Self::NoRight => "the user has lost the right to read this".to_owned(),
@@ -56,6 +59,12 @@ impl Problem {
             Self::Watch(why) => why.to_string(),
         };
         HttpError::new(status, code, message)
+    }
+}
+
+impl From<HttpError> for Problem {
+    fn from(error: HttpError) -> Self {
+        Self::Denied(error)
     }
 }
 

@@ -14,6 +14,7 @@ impl Shard {
     pub(super) fn new_store(&self, partition: PartitionId, table: Box<dyn Table>) -> ReplicaStore {
         let mut store = self.replicas.new_store(partition, table, self.apps.clone());
         store.take_hints_for(self.hint_window());
+        store.work_in(&self.turn);
         self.memory.attach(&mut store);
         self.persistence.attach(&mut store);
         store
@@ -35,6 +36,18 @@ impl Shard {
         while let Some(partition) = self.replicas.wake_next(now, &mut self.from_replica) {
             self.note_replica(now, partition);
             self.route_replica(partition, out);
+        }
+    }
+
+    /// Has the replicas count the bytes of each app, or cease to.
+    #[cold]
+    pub(super) fn review_shares(&mut self, now: Now) {
+        let has_cache = self.persistence.has_cache();
+        if self.memory.review_shares(&self.apps, self.replicas.shards(), has_cache) {
+            for (partition, store) in self.replicas.iter_mut() {
+                self.memory.attach(store);
+                self.has_moved |= self.memory.count(now, partition, store, has_cache);
+            }
         }
     }
 

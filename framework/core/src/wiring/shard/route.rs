@@ -21,6 +21,9 @@ use crate::wiring::shard::{Shard, Step};
 impl Shard {
     /// Delivers messages between the inner actors until none are left.
     pub(super) fn run(&mut self, now: Now, out: &mut Outbox<ShardOut>) {
+        if self.memory.are_shares_due() {
+            self.review_shares(now);
+        }
         self.evict_keys(now);
         loop {
             while let Some(step) = pop_and_rewind(&mut self.steps) {
@@ -34,6 +37,7 @@ impl Shard {
             }
         }
         self.coordinator.end_turn();
+        self.turn.end();
         self.persistence.watch_loads(now, self.coordinator.settings().hedge_after_max);
     }
 

@@ -63,6 +63,11 @@ pub trait Session: Sized {
     /// The bytes that it holds for later requests.
     fn prepared_bytes(&self) -> usize;
 
+    /// The bytes of the requests in flight.
+    fn inflight_bytes(&self) -> usize {
+        0
+    }
+
     /// Whether the unsent replies exceed the client's limit.
     fn is_overfull(&self) -> bool;
 }

@@ -16,8 +16,8 @@ use crate::redis::state::SessionState;
 /// The initial and maximum read sizes. The size doubles whenever a read fills the buffer.
 pub(super) const READ_BYTES_MIN: usize = 4 * 1024;
 const READ_BYTES_MAX: usize = 256 * 1024;
-/// An empty output buffer with a larger capacity is freed.
-const OUTPUT_BYTES_KEPT: usize = 64 * 1024;
+/// An empty output buffer that is larger is freed.
+const OUTPUT_BYTES_KEPT: usize = 256 * 1024;
 
 pub(super) enum SocketEvent {
     /// So many bytes were read. Zero is the end of the input.
@@ -60,6 +60,7 @@ impl<S: Session> Connection<S> {
         output.advance(sent);
         self.bytes_out += sent;
         if !output.is_empty() || self.stream.has_unsent() {
+            self.output_peak_bytes = self.output_peak_bytes.max(sent + output.len());
             let has_moved = sent > 0 || self.stalled_since.is_none();
             if has_moved {
                 self.stalled_since = Some(*now);
@@ -68,7 +69,10 @@ impl<S: Session> Connection<S> {
         }
         self.stalled_since = None;
         output.clear();
-        if output.capacity() > OUTPUT_BYTES_KEPT {
+        // What was sent is no longer part of the capacity, but still of the allocation.
+        if output.capacity() + std::mem::take(&mut self.output_peak_bytes).max(sent)
+            > OUTPUT_BYTES_KEPT
+        {
             *output = BytesMut::new();
         }
         Ok(())
@@ -91,8 +95,9 @@ impl<S: Session> Connection<S> {
         if !wants_input {
             return false;
         }
-        // Free a buffer that grew for a large request.
-        if self.input.is_empty() && self.input.capacity() > READ_BYTES_MAX {
+        // Free a buffer that grew for a large request. What was parsed is no longer part of its capacity.
+        self.input_peak_bytes = self.input_peak_bytes.max(self.input.capacity());
+        if self.input.is_empty() && std::mem::take(&mut self.input_peak_bytes) > READ_BYTES_MAX {
             self.input = BytesMut::new();
         }
         self.input.reserve(self.read_bytes);

@@ -119,6 +119,17 @@ fn nor_does_a_stranger_s_or_one_that_is_not_valid_yet_until_it_is() {
 }
 
 #[test]
+fn an_authority_is_withdrawn_even_if_it_has_signed_the_node_s_own_certificate() {
+    let (files, root) = (Files::new(), authority(2400, None));
+    files.write("chain", &files.issue(2200, &root));
+    files.write("authorities", &root.pem());
+    let (peers, _) = files.watch();
+    files.write("authorities", &authority(2350, None).pem());
+    until("it is no longer trusted", PATIENCE, || peers.flaw().is_some());
+    assert!(!peers.is_stale());
+}
+
+#[test]
 fn a_certificate_that_the_chain_does_not_need_does_not_count() {
     let (files, root) = (Files::new(), authority(2400, None));
     files.write("chain", &(files.issue(2200, &root) + &authority(2000, None).pem()));

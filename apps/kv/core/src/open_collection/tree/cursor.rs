@@ -9,6 +9,7 @@ use super::held::SlotId;
 use super::{At, Result, Tree, Write};
 use crate::head::CollectionError::Damaged;
 use crate::head::page::{Child, LEAF_BYTES_MAX, Page};
+use crate::steps;
 
 /// The place of an entry, or where one would be added. The tree holds all pages on the way to it.
 pub(crate) struct Cursor<'t, 's> {
@@ -106,6 +107,7 @@ impl<'t, 's> Cursor<'t, 's> {
             }
             self.path.push(Step { child, span, slot });
         }
+        pages.reader.source.charge(steps::descent(page.end()));
         let (start, entry) = match at {
             At::Key(key) => page.search(key),
             At::Rank(rank) => {

@@ -6,6 +6,7 @@ use super::{At, PREFETCHED_BYTES_MAX, Pages, Reader, Result, Visit};
 use crate::head::CollectionError::Damaged;
 use crate::head::page::{Child, Entry, Page};
 use crate::open_collection::detached::DETACHED;
+use crate::steps;
 
 /// While it holds so many pages, a tree does not keep the leaves that it only reads.
 const HELD_PAGES_MAX: usize = 64;
@@ -27,6 +28,7 @@ impl Pages<'_> {
         is_backwards: bool,
         visit: &mut Visit<'_>,
     ) -> Result<ControlFlow<()>> {
+        self.reader.source.charge(steps::walk(page.end()));
         if page.height() == 0 {
             let mut entries =
                 (0..ranks.end).zip(page.entries()).filter(|(rank, _)| *rank >= ranks.start);

@@ -5,7 +5,6 @@ use std::ops::ControlFlow;
 
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use crate::glob;
 use crate::head::{CollectionError, Kind};
 use crate::history::Event;
 use crate::open_collection::Collection;
@@ -102,7 +101,7 @@ impl Call<'_> {
             ControlFlow::Continue(())
         })?;
         let found = collection.entries(start..end)?.into_iter().map(plain);
-        let shown = found.filter(|(member, _)| glob::matches(pattern, member)).flat_map(
+        let shown = found.filter(|(member, _)| collection.matches(pattern, member)).flat_map(
             |(member, value)| {
                 [member.into()].into_iter().chain(self.shown(value).map(Value::into_resp2))
             },

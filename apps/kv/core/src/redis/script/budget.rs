@@ -1,59 +1,87 @@
 //! What is left to one run of a script, and why it was stopped.
 //!
-//! Work is counted in **steps**: one for each instruction of Lua, and more for the bytes that a command or a library
-//! function handles. So a node that is paused or starved stops no script.
+//! A script has the [steps](peer_ring_core::work) of its command: one for each instruction of Lua, and more for the bytes that
+//! a library function handles.
 //!
-//! Lua cannot report what joining or comparing two strings costs. A server bounds that by the thread's CPU time.
+//! Lua cannot report what joining, comparing or converting a string costs. A server bounds that by the thread's CPU time,
+//! which the scripts of a transaction share.
 
 use std::cell::Cell;
+
+use peer_ring_core::app::Records;
 
 use super::{error, failure};
 use crate::redis::Value;
 
-pub(super) const STEPS_MAX: u64 = 5_000_000;
 /// So many bytes take about as long as an instruction.
-pub(super) const COPIED_BYTES_A_STEP: u64 = 256;
 pub(super) const PARSED_BYTES_A_STEP: u64 = 8;
-const CPU_MS_MAX: u64 = 400;
+/// Encoding or decoding one value, besides its bytes.
+pub(super) const VALUE_STEPS: u64 = 2;
+/// A script gets a millisecond of CPU time for so many steps of its limit.
+const STEPS_A_MS: u64 = 12_500;
 
 #[derive(Default)]
 pub(super) struct Budget {
     steps: Cell<u64>,
+    steps_max: Cell<u64>,
     cpu: cpu::Meter,
-    /// The error reply, once the script is stopped.
+    is_stopped: Cell<bool>,
+    /// The error reply, until it is taken.
     stop: Cell<Option<Value>>,
     has_missed: Cell<bool>,
 }
 
 impl Budget {
-    pub fn new() -> Self {
-        let budget = Self::default();
-        budget.renew();
-        budget
-    }
-
-    pub fn renew(&self) {
-        self.steps.set(STEPS_MAX);
-        self.cpu.start();
+    /// Begins a run that has `steps` behind it.
+    pub fn renew(&self, (steps, steps_max): (u64, u64), keeps_cpu_time: bool) {
+        self.steps.set(steps);
+        self.steps_max.set(steps_max);
+        if !keeps_cpu_time {
+            self.cpu.start();
+        }
+        self.is_stopped.set(false);
         self.stop.take();
         self.has_missed.set(false);
+    }
+
+    /// How many steps are left.
+    pub fn left(&self) -> u64 {
+        self.steps_max.get().saturating_sub(self.steps.get())
     }
 
     /// # Errors
     /// The script is stopped, by this call or an earlier one.
     pub fn spend(&self, steps: u64) -> mlua::Result<()> {
-        self.steps.set(self.steps.get().saturating_sub(steps));
-        if self.steps.get() > 0 && !self.cpu.is_over(CPU_MS_MAX) {
+        self.steps.update(|before| before.saturating_add(steps));
+        let (steps_max, ms_max) = (self.steps_max.get(), self.steps_max.get() / STEPS_A_MS);
+        if self.cpu.is_over(ms_max) {
+            self.steps.update(|steps| steps.max(steps_max.saturating_add(1)));
+        }
+        if self.steps.get() <= steps_max && !self.is_stopped.get() {
             return Ok(());
         }
         Err(self.stop(error(format_args!(
-            "ERR the script was stopped: it may take {STEPS_MAX} steps, and {CPU_MS_MAX} ms of CPU"
+            "ERR the script was stopped: it may take {steps_max} steps, and {ms_max} ms of CPU"
         ))))
+    }
+
+    /// Lets the script and the commands that it calls know of each other's steps.
+    pub fn settle(&self, records: &Records<'_>) {
+        let (steps, _) = records.steps();
+        steps.update(|steps| steps.max(self.steps.get()));
+        self.steps.set(steps.get());
+    }
+
+    /// The same at the end of a script, whose CPU time may stand for more steps.
+    pub fn settle_finally(&self, records: &Records<'_>) {
+        let of_cpu = self.cpu.known_ms().saturating_mul(STEPS_A_MS).min(self.steps_max.get());
+        self.steps.update(|steps| steps.max(of_cpu));
+        self.settle(records);
     }
 
     /// Stops the script, and returns the error that unwinds it. The first reason counts.
     pub fn stop(&self, reply: Value) -> mlua::Error {
-        self.steps.set(0);
+        self.is_stopped.set(true);
         self.stop.set(self.stop.take().or(Some(reply)));
         mlua::Error::runtime("stopped")
     }
@@ -112,18 +140,27 @@ mod cpu {
         }
 
         pub fn is_over(&self, ms_max: u64) -> bool {
-            let read =
-                || Duration::try_from(clock_gettime(ClockId::ThreadCPUTime)).unwrap_or_default();
             let (elapsed, max) =
                 (self.began.get().map(|it| it.elapsed()), Duration::from_millis(ms_max));
             match self.first_reading.get() {
-                Some(first) => elapsed > Some(max) && read() > first + max,
+                Some(first) => elapsed > Some(max) && read().saturating_sub(first) > max,
                 None => {
                     self.first_reading.set((elapsed > Some(READ_AFTER)).then(read));
                     false
                 }
             }
         }
+
+        /// The CPU time since the first reading.
+        pub fn known_ms(&self) -> u64 {
+            self.first_reading
+                .get()
+                .map_or(0, |first| read().saturating_sub(first).as_millis() as u64)
+        }
+    }
+
+    fn read() -> Duration {
+        Duration::try_from(clock_gettime(ClockId::ThreadCPUTime)).unwrap_or_default()
     }
 }
 
@@ -137,6 +174,10 @@ mod cpu {
 
         pub fn is_over(&self, _: u64) -> bool {
             false
+        }
+
+        pub fn known_ms(&self) -> u64 {
+            0
         }
     }
 }

@@ -1,4 +1,4 @@
--- What a script can see and do. Returns the functions `compile` and `run` for script.rs.
+-- What a script can see and do. Returns the functions `compile`, `run` and `watch_size` for script.rs.
 --
 -- A script gets a fresh table of globals, and libraries that it cannot write to. The host counts
 -- the steps of Lua code. A library function that may run for long is charged before it starts.
@@ -10,87 +10,35 @@ local sort, insert, remove, type = table.sort, table.insert, table.remove, type
 local BYTES_A_STEP = 32
 local FREE_BYTES = 1024 -- Less work than this is paid for by the steps around it.
 local PATTERN_BYTES_MAX = 1000 -- The matcher recurses on the C stack, once for each item.
-local COMPARISONS_A_STEP = 20
+local PLAIN_BYTES_A_STEP = 160
+local SMALL_KIB_MAX = 2048
 
 -- Of the current run.
 local command, seed
 
 -- Patterns.
 
--- Where the single character or class that begins at `at` ends.
-local function class_end(pattern, at)
-  local first = pattern:sub(at, at)
-  if first == '%' then return at + 1 end
-  if first ~= '[' then return at end
-  at = at + (pattern:sub(at + 1, at + 1) == '^' and 2 or 1)
-  repeat
-    at = at + (pattern:sub(at, at) == '%' and 2 or 1)
-  until at > #pattern or pattern:sub(at, at) == ']'
-  return at
-end
-
--- Whether the items from `at` on match any text, so that the matcher never goes back before them.
-local function always_matches(pattern, at)
-  local takes_all = false
-  while at <= #pattern do
-    local last = class_end(pattern, at)
-    local class = pattern:sub(at, last)
-    if class == '$' and at == #pattern then return takes_all end
-    if class ~= '(' and class ~= ')' then
-      if find(class, '^%%[bf%d]') or not find(pattern, '^[*?-]', last + 1) then return false end
-      takes_all, last = takes_all or find(pattern, '^%.[*-]', at), last + 1
-    end
-    at = last + 1
-  end
-  return true
-end
-
--- An upper bound on the comparisons that `pattern` takes on a text of `length` bytes.
-local function comparisons(pattern, length)
-  local loops, ways, scans = pattern:sub(1, 1) == '^' and 0 or 1, 1, 0
-  local at = 2 - loops
-  while at <= #pattern do
-    local last = class_end(pattern, at)
-    local class, times = pattern:sub(at, last), pattern:sub(last + 1, last + 1)
-    local after = select(3, find(pattern, '^[()]*(.?.?)', last + 2)) or ''
-    if class == '%b' or find(class, '^%%%d') then
-      scans = 1
-    elseif class == '(' or class == ')' or not find(times, '[*+?-]') then
-      -- It matches in one way.
-    elseif times == '?' then
-      ways, last = ways * 2, last + 1
-    else
-      -- A repetition can end in one place only, if the character after it is not of its class.
-      local is_plain = find(after, '^[^%%%[.][^*?-]?$') and not find(after, '^.[*?-]')
-      if always_matches(pattern, last + 2) then
-        -- It is tried in one way only.
-      elseif after == '$' or is_plain and not find(after:sub(1, 1), '^' .. class) then
-        scans = 1
-      else
-        loops = loops + 1
-      end
-      last = last + 1
-    end
-    at = last + 1
-  end
-  for loop = 1, loops + scans do ways = ways * (length + loop) / loop end
-  return ways * (1 + #pattern / 8)
+-- An integer argument as Lua's C code takes it, or else the value that makes the longest search.
+local function integer(given, if_missing, if_odd)
+  local number = given == nil and if_missing or tonumber(given)
+  return number and math.abs(number) < 2 ^ 31 and number - math.fmod(number, 1) or if_odd
 end
 
 for _, name in ipairs { 'find', 'gmatch', 'gsub', 'match' } do
   local search = string[name]
   string[name] = function(text, pattern, ...)
-    local length, bytes = string.len(text), string.len(pattern)
-    if name == 'find' and (select(2, ...) or not find(pattern, '[$%%(*+.?[^-]')) then
-      spend(length * (1 + bytes / 32) / COMPARISONS_A_STEP / 8)
+    local length, bytes, third, fourth = string.len(text), string.len(pattern), ...
+    if name == 'find' and (fourth or not find(pattern, '[$%%(*+.?[^-]')) then
+      spend(length * (1 + bytes / 32) / PLAIN_BYTES_A_STEP)
     elseif bytes > PATTERN_BYTES_MAX then
       host.stop('a pattern has at most ' .. PATTERN_BYTES_MAX .. ' bytes')
+    elseif name == 'gmatch' then
+      host.search(text, pattern, 0, false, length + 1, 0)
+    elseif name == 'gsub' then
+      host.search(text, pattern, 0, true, integer(fourth, length + 1, length + 1), type(third) == 'string' and #third or 0)
     else
-      local steps = comparisons(tostring(pattern), length) / COMPARISONS_A_STEP
-      if steps > host.steps_max then
-        host.stop("the pattern '" .. pattern .. "' may take too long on " .. length .. ' bytes')
-      end
-      spend(steps)
+      local start = integer(third, 1, 1)
+      host.search(text, pattern, start < 0 and length + start or start - 1, true, 1, 0)
     end
     return search(text, pattern, ...)
   end
@@ -284,4 +232,11 @@ local function run(script, keys, arguments, on_command, first_seed)
   return pcall(setfenv(script, setmetatable(own, of_globals)))
 end
 
-return compile, run
+-- Each collection finalizes the last proxy. No script has one of its own.
+local function watch_size()
+  getmetatable(newproxy(true)).__gc = function()
+    if collectgarbage('count') > SMALL_KIB_MAX then host.grown() else watch_size() end
+  end
+end
+
+return compile, run, watch_size

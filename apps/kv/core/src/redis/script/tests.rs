@@ -25,3 +25,19 @@ fn a_script_gets_its_arguments_whether_they_are_text_or_not() {
     let got = list.sequence_values::<mlua::LuaString>().map(|it| it.unwrap().as_bytes().to_vec());
     assert_eq!(Vec::from_iter(got), words);
 }
+
+#[test]
+fn a_state_that_grows_is_noticed_before_the_next_look_and_is_small_again_after_its_run() {
+    let engine = Engine::new().unwrap();
+    let doubling = engine.lua.load("local s = 'x' for i = 1, ... do s = s .. s end");
+    let doubling = doubling.into_function().unwrap();
+    for (times, is_large) in [(18, false), (23, true), (18, false), (23, true)] {
+        doubling.call::<()>(times).unwrap();
+        assert_eq!(engine.is_large.get(), is_large, "{times}");
+        if is_large {
+            engine.begin_small().unwrap();
+        }
+    }
+    // The last proxy is finalized while the state closes.
+    let _kept = engine.lua.create_string(vec![0; 4 << 20]).unwrap();
+}
