@@ -82,7 +82,7 @@ pub struct Share {
     pub lasts: Duration,
 }
 
-/// How much of a share was used. It may be sent any number of times.
+/// How much of a share was used. A share's settlement may be sent any number of times.
 ///
 /// The serial zero names no share. Such a settlement is a notice, which an owner of 81d00dc ignores.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -281,7 +281,7 @@ mod tests {
         assert_eq!(wait(&mut key), 21);
         key.hit(0, u64::MAX, 0);
         assert_eq!(wait(&mut key), 101);
-        assert!(!key.hit(0, 0, 0).decision.is_over, "an ordinary hit of no cost needs room");
+        assert!(!key.hit(0, 0, 0).decision.is_over, "an ordinary hit of no cost needs no room");
         assert_eq!(key.hit(2 * LATE_FOR_MS, 101, 0).decision.remaining, 100);
     }
 

@@ -94,8 +94,8 @@ async fn list(State(limiter): State<Limiter>) -> Json<Value> {
             "burst": limit.burst(),
             "mode": limit.mode().to_string(),
             "slack": limit.slack(),
-        "lease_ms": limit.lease().as_millis(),
-        "shadow": limit.is_shadow(),
+            "lease_ms": limit.lease().as_millis(),
+            "shadow": limit.is_shadow(),
             "overshoot_max": limit.overshoot_max(),
             "undershoot_max": limit.undershoot_max(),
         })

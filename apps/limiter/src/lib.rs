@@ -32,6 +32,8 @@ mod limit;
 mod meter;
 mod period;
 
+#[cfg(feature = "node")]
+mod crossing;
 #[cfg(feature = "envoy")]
 pub mod envoy;
 #[cfg(feature = "tower")]

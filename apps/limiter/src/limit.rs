@@ -11,11 +11,11 @@ use thiserror::Error;
 use crate::period::{self, Period};
 
 /// The largest count and burst. JSON and HTTP's structured fields carry it exactly.
-const COUNT_MAX: u64 = 999_999_999_999_999;
+pub(crate) const COUNT_MAX: u64 = 999_999_999_999_999;
 /// The longest period, and the longest time to refill a burst: a century.
 const TIME_MAX_MS: u64 = 36_525 * 86_400_000;
 /// The largest count of a sliding window that logs each hit.
-const LOG_MAX: u64 = 128;
+pub(crate) const LOG_MAX: u64 = 128;
 /// The most slots. They are all in one record.
 const SLOTS_MAX: u64 = 1_000;
 const LEASES_MS: std::ops::RangeInclusive<u64> = 10..=60_000;
@@ -296,11 +296,13 @@ impl LimitBuilder {
         settings: impl IntoIterator<Item = (&'a str, &'a str)>,
     ) -> Result<Limit, BadLimit> {
         let (mut it, mut count, mut period) = (Limit::of(0, Period::Millis(0)), None, None);
+        let mut multiplier = 1;
         for (name, text) in settings {
             let number = |field| text.parse().or(Err(BadLimit::new(field, "give a whole number")));
             match name {
                 "limit" | "requests_per_unit" => count = Some(number("limit")?),
                 "period" | "unit" => period = Some(text.parse()?),
+                "unit_multiplier" => multiplier = number("unit_multiplier")?,
                 "algorithm" => it.algorithm = text.parse()?,
                 "burst" => it.burst = Some(number("burst")?),
                 "zone" => it.zone = Some(text.to_owned()),
@@ -321,7 +323,8 @@ impl LimitBuilder {
             }
         }
         it.count = count.ok_or(BadLimit::new("limit", "it is missing"))?;
-        it.period = period.ok_or(BadLimit::new("period", "it is missing"))?;
+        let period: Period = period.ok_or(BadLimit::new("period", "it is missing"))?;
+        it.period = period.times(multiplier)?;
         it.build()
     }
 }

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::fmt;
 use std::hash::{BuildHasher, RandomState};
 use std::path::Path;
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
@@ -16,11 +17,12 @@ use smallvec::SmallVec;
 use tokio::sync::watch;
 
 use crate::app::{Action, Answer, Budgets, Command, Settlement, name_of};
+use crate::crossing;
 use crate::decision::{Decision, Ticket};
 use crate::holder::{Errand, Holder, Turn};
-use crate::limit::{Limit, Mode};
-use crate::metrics::{CountedRules, Counts, Metrics};
-use crate::rules::Rules;
+use crate::limit::{Algorithm, Limit, Mode};
+use crate::metrics::{CountedRules, Counts, Details, Metrics};
+use crate::rules::{Found, Rules};
 
 /// The longest key, in bytes. A descriptor's keys and values count together.
 pub const KEY_BYTES_MAX: usize = 1_024;
@@ -48,6 +50,8 @@ pub struct Target {
     limit: Limit,
     key_bytes: usize,
     rule: Option<(Arc<CountedRules>, usize)>,
+    /// Its counts in the detailed metric.
+    detail: Option<Arc<Counts>>,
 }
 
 pub(crate) struct Shared {
@@ -55,6 +59,9 @@ pub(crate) struct Shared {
     pub rules: Watched<CountedRules>,
     /// The counts of limits that come with their requests.
     pub unnamed: Arc<Counts>,
+    pub details: Details,
+    /// The requests of Envoy's whose domain the rules lack.
+    pub astray: AtomicU64,
     stripes: [Mutex<HashMap<Bytes, Holder>>; STRIPES],
     pub hasher: RandomState,
     /// Wakes the ticking task when a holder is added.
@@ -70,7 +77,8 @@ impl Target {
     }
 
     pub(crate) fn named(key: &[u8], limit: Limit, is_of_rule: bool) -> Self {
-        Self { budget: name_of(&limit, key, is_of_rule), limit, key_bytes: key.len(), rule: None }
+        let budget = name_of(&limit, key, is_of_rule);
+        Self { budget, limit, key_bytes: key.len(), rule: None, detail: None }
     }
 
     /// Its limit.
@@ -117,9 +125,19 @@ impl Limiter {
 
     fn start(node: Handle<Budgets>, rules: Watched<CountedRules>) -> Self {
         let (stripes, hasher) = (std::array::from_fn(|_| Mutex::default()), RandomState::new());
-        let (unnamed, started) = (Arc::default(), uptime());
+        let ((unnamed, details, astray), started) = (Default::default(), uptime());
         let (added, additions) = watch::channel(());
-        let shared = Arc::new(Shared { node, rules, unnamed, stripes, hasher, added, started });
+        let shared = Arc::new(Shared {
+            node,
+            rules,
+            unnamed,
+            details,
+            astray,
+            stripes,
+            hasher,
+            added,
+            started,
+        });
         let weak = Arc::downgrade(&shared);
         shared.node.register_by_right(Budgets::NAME, |registry, shows_values| {
             registry.register_collector(Box::new(Metrics { shared: weak.clone(), shows_values }));
@@ -140,10 +158,23 @@ impl Limiter {
         domain: &'a str,
         descriptor: impl IntoIterator<Item = (&'a str, &'a str)>,
     ) -> Option<Target> {
-        let counted = self.0.rules.current();
-        let (at, key) = counted.rules.find(domain, descriptor)?;
-        let limit = counted.rules.all()[at].limit.clone();
-        Some(Target { rule: Some((counted, at)), ..Target::named(&key, limit, true) })
+        let (counted, pairs) = (self.0.rules.current(), SmallVec::<[_; 4]>::from_iter(descriptor));
+        let found = counted.rules.follow(domain, pairs.iter().copied())?;
+        self.target_of(&counted, &found, (domain, pairs.into_iter()))
+    }
+
+    /// The target of a descriptor that was `found` in these rules.
+    pub(crate) fn target_of<'a>(
+        &self,
+        counted: &Arc<CountedRules>,
+        found: &Found<'_>,
+        (domain, pairs): (&str, impl Iterator<Item = (&'a str, &'a str)>),
+    ) -> Option<Target> {
+        let at = found.terms.rule?;
+        let target = Target::named(&found.key, counted.rules.all()[at].limit.clone(), true);
+        let is_shown = found.shown != 0 && target.check().is_ok();
+        let detail = is_shown.then(|| self.0.details.of(domain, pairs, found.shown)).flatten();
+        Some(Target { rule: Some((Arc::clone(counted), at)), detail, ..target })
     }
 
     /// Uses `cost` of the budget, if it has enough.
@@ -205,7 +236,7 @@ impl Limiter {
             waiting.push((at, errand));
         }
         self.0
-            .ask_all(&commands, |waiting, answers| {
+            .decide_all(&commands, |waiting, answers| {
                 for (place, (at, errand)) in waiting.iter().enumerate() {
                     let answer = answers.map(|answers| answers[place]).map_err(Clone::clone);
                     decided[*at] = self.0.end(&hits[*at].0, errand.as_ref(), answer);
@@ -260,6 +291,10 @@ impl Limiter {
     /// # Errors
     /// The owners did not decide.
     pub async fn reset(&self, target: &Target) -> Result<Decision, Failure> {
+        // Otherwise the next hit would find the window empty, and copy that use.
+        if let Some(other) = crossing::at_other_form(&target.budget, &target.limit, Action::Reset) {
+            self.run(target, other).await?;
+        }
         self.amend(target, Action::Reset).await
     }
 
@@ -302,6 +337,15 @@ impl Limiter {
     /// Runs a command, and returns its last answer.
     async fn run(&self, target: &Target, command: Command) -> Result<Answer, Failure> {
         target.check()?;
+        if target.limit.algorithm() == Algorithm::SlidingWindow {
+            let mut last = Err(Failure::BadCommand);
+            let take = |(): &(), answers: Result<&[Answer], &Failure>| {
+                let answers = answers.map_err(Clone::clone);
+                last = answers.and_then(|it| it.last().copied().ok_or(Failure::BadCommand));
+            };
+            self.0.decide_all(&[(command, ())], take).await;
+            return last;
+        }
         let timeout = self.0.timeout_of(&command);
         self.0.node.ask_within(command, timeout).await?.pop().ok_or(Failure::BadCommand)
     }
@@ -381,7 +425,7 @@ impl Shared {
     ) -> Result<Decision, Failure> {
         let counts =
             target.rule.as_ref().map_or(&self.unnamed, |(counted, at)| &counted.counts[*at]);
-        counts.add(&decided, is_local);
+        [counts].into_iter().chain(&target.detail).for_each(|it| it.add(&decided, is_local));
         match decided {
             Err(_) if target.limit.is_shadow() => {
                 Ok(Decision { is_shadow: true, ..Decision::default() })
@@ -399,25 +443,54 @@ impl Shared {
                 if let Some(errand) = errand_of(holder, now) {
                     let command =
                         Command::new(budget.clone(), holder.limit().clone(), errand.action.clone());
-                    commands.push((command, (budget.clone(), holder.limit().clone(), errand)));
+                    commands.push((command, errand));
                 }
                 !holder.is_idle(now)
             });
         }
-        self.ask_all(&commands, |(budget, limit, errand), answers| {
+        self.ask_all(&commands, |(Command { budget, actions }, errand), answers| {
             // After a failure the holder sends it again.
             if let Ok(answers) = answers {
-                let _ = self.take_answer(budget, limit, errand, answers[0]);
+                let _ = self.take_answer(budget, &actions[0].0, errand, answers[0]);
             }
         })
         .await;
     }
 
-    /// Runs commands at the same time, and passes on their answers as they arrive.
-    pub async fn ask_all<T>(
+    /// As [`Shared::ask_all`], and a sliding window keeps the use that it had before a [`crossing`].
+    async fn decide_all<T>(
         &self,
         commands: &[(Command, T)],
         mut take: impl FnMut(&T, Result<&[Answer], &Failure>),
+    ) {
+        let (mut looks, mut repeated) = (Vec::new(), Vec::new());
+        self.ask_all(commands, |asked @ (command, tag), answers| {
+            match answers.ok().and_then(|it| Some((crossing::look_after(command, it)?, it))) {
+                Some((look, answers)) => looks.push((look, (asked, answers.to_vec()))),
+                None => take(tag, answers),
+            }
+        })
+        .await;
+        self.ask_all(&looks, |(_, ((command, tag), answers)), found| {
+            match found.ok().and_then(|it| crossing::again(command, answers, it.first()?)) {
+                Some(again) => repeated.push((again, (tag, answers.clone()))),
+                None => take(tag, Ok(answers)),
+            }
+        })
+        .await;
+        self.ask_all(&repeated, |(_, (tag, answers)), again| {
+            let mut answers = answers.clone();
+            crossing::correct(&mut answers, again.unwrap_or_default());
+            take(tag, again.map(|_| &answers[..]));
+        })
+        .await;
+    }
+
+    /// Runs commands at the same time, and passes on their answers as they arrive.
+    pub async fn ask_all<'a, T>(
+        &self,
+        commands: &'a [(Command, T)],
+        mut take: impl FnMut(&'a (Command, T), Result<&[Answer], &Failure>),
     ) {
         if commands.is_empty() {
             return;
@@ -430,7 +503,7 @@ impl Shared {
             client.flush();
             while client.in_flight() > 0 {
                 let (tag, answers) = client.next().await;
-                take(&commands[tag as usize].1, answers.as_deref());
+                take(&commands[tag as usize], answers.as_deref());
             }
         }
     }
@@ -493,7 +566,7 @@ async fn tick(shared: Weak<Shared>, mut additions: watch::Receiver<()>) {
     }
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, Mutex, Weak};
 
 use peer_ring::Failure;
 use prometheus_client::collector::Collector;
@@ -12,11 +12,13 @@ use prometheus_client::metrics::MetricType;
 
 use crate::decision::Decision;
 use crate::limit::Limit;
-use crate::limiter::Shared;
+use crate::limiter::{Shared, lock};
 use crate::rules::Rules;
 
 const OUTCOMES: [&str; 4] = ["admitted", "refused", "shadowed", "failed"];
 const DECIDERS: [&str; 2] = ["owners", "node"];
+/// The most descriptors in the detailed metric. Clients choose their values.
+const DETAILS_MAX: usize = 1_000;
 
 /// The hits of one rule, by who decided and how.
 #[derive(Debug, Default)]
@@ -30,6 +32,29 @@ impl Counts {
             Err(_) => 3,
         };
         self.0[usize::from(is_local)][outcome].fetch_add(1, Ordering::Relaxed);
+    }
+}
+
+/// The counts of the descriptors whose rules ask for them.
+#[derive(Debug, Default)]
+pub(crate) struct Details(Mutex<BTreeMap<String, Arc<Counts>>>);
+
+impl Details {
+    /// `shown` has a bit for each pair whose value tells descriptors apart.
+    pub fn of<'a>(
+        &self,
+        domain: &str,
+        pairs: impl Iterator<Item = (&'a str, &'a str)>,
+        shown: u64,
+    ) -> Option<Arc<Counts>> {
+        let mut name = domain.to_owned();
+        for ((key, value), depth) in pairs.zip(0..) {
+            let is_shown = shown.unbounded_shr(depth) & 1 == 1;
+            name.extend([".", key, "_", value].into_iter().take(if is_shown { 4 } else { 2 }));
+        }
+        let mut all = lock(&self.0);
+        (all.len() < DETAILS_MAX || all.contains_key(&name))
+            .then(|| Arc::clone(all.entry(name).or_default()))
     }
 }
 
@@ -79,6 +104,23 @@ impl Collector for Metrics {
                 }
             }
         }
+        let help = "Hits of the rules that ask for details, by descriptor and by outcome.";
+        let mut hits =
+            encoder.encode_descriptor("limiter_detailed_hits", help, None, MetricType::Counter)?;
+        for (name, counts) in lock(&shared.details.0).iter().filter(|_| self.shows_values) {
+            for (at, outcome) in OUTCOMES.into_iter().enumerate() {
+                let count: u64 = counts.0.iter().map(|it| it[at].load(Ordering::Relaxed)).sum();
+                hits.encode_family(&[("descriptor", &**name), ("outcome", outcome)])?
+                    .encode_counter::<[(&str, &str); 0], _, u64>(&count, None)?;
+            }
+        }
+        let help = "Envoy's requests that were admitted because the rules lack their domain.";
+        encoder
+            .encode_descriptor("limiter_unknown_domains", help, None, MetricType::Counter)?
+            .encode_counter::<[(&str, &str); 0], _, u64>(
+            &shared.astray.load(Ordering::Relaxed),
+            None,
+        )?;
         let of_rules: [(_, _, Setting); 3] = [
             ("limiter_limit", "What a rule allows a key in a period.", Limit::count),
             (

@@ -47,6 +47,17 @@ impl Period {
         }
     }
 
+    /// Envoy's `unit_multiplier`. Several months have 30 days each, and several years 365.
+    pub(crate) fn times(self, multiplier: u64) -> Result<Self, BadLimit> {
+        let millis = match (&self, multiplier) {
+            (_, 0) => return Err(BadLimit::new("unit_multiplier", "it is at least 1")),
+            (_, 1) => return Ok(self),
+            (Self::Millis(millis), _) => *millis,
+            (Self::Calendar(unit, _), _) => unit.usual_millis(),
+        };
+        Ok(Self::Millis(millis.saturating_mul(multiplier)))
+    }
+
     /// The start and the end of the fixed window that contains `at`, in milliseconds since 1970.
     pub(crate) fn window(&self, at: u64) -> (u64, u64) {
         match self {
@@ -68,6 +79,16 @@ pub(crate) fn zone(name: &str) -> Option<TimeZone> {
 impl Unit {
     const NAMED: [(&str, Self); 4] =
         [("day", Self::Day), ("week", Self::Week), ("month", Self::Month), ("year", Self::Year)];
+
+    pub(crate) const fn usual_millis(self) -> u64 {
+        DAY_MS
+            * match self {
+                Self::Day => 1,
+                Self::Week => 7,
+                Self::Month => 30,
+                Self::Year => 365,
+            }
+    }
 
     fn window(self, zone: &TimeZone, at: u64) -> Option<(u64, u64)> {
         let date = zone.to_datetime(Timestamp::from_millisecond(at.try_into().ok()?).ok()?).date();

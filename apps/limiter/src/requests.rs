@@ -38,7 +38,9 @@ impl Requests {
     }
 
     /// Decides on the hits of a request. One of no cost says that the cost comes after the response.
-    pub async fn decide(&self, hits: &[(Target, u64)]) -> Vec<Decided> {
+    ///
+    /// The hits at the places in `quotas` refuse it only if they all do.
+    pub async fn decide(&self, hits: &[(Target, u64)], quotas: &[usize]) -> Vec<Decided> {
         if hits.len() < 2 {
             return self.limiter.hit_each(hits, true).await.into_iter().map(Some).collect();
         }
@@ -53,6 +55,7 @@ impl Requests {
                 let is_closed = hits[at].0.limit().burst == 0;
                 if let Ok(decision @ Decision { retry_after, .. }) = it
                     && !decision.is_admitted()
+                    && !quotas.contains(&at)
                     && let Some(wait) = retry_after.or(is_closed.then_some(Duration::ZERO))
                 {
                     let wait = wait.as_secs().try_into().unwrap_or(u32::MAX);
@@ -65,7 +68,7 @@ impl Requests {
                 break;
             }
         }
-        if decided.iter().flatten().any(refuses) {
+        if is_refused(&decided, quotas) {
             self.undo(hits, &mut decided).await;
         }
         decided
@@ -83,7 +86,7 @@ impl Requests {
         let commands = Vec::from_iter(commands.filter_map(|(at, command)| Some((command?, at))));
         let shared = &self.limiter.0;
         shared
-            .ask_all(&commands, |at, answers| {
+            .ask_all(&commands, |(_, at), answers| {
                 if let Ok([answer]) = answers {
                     decided[*at] = Some(Ok(Decision { is_over: false, ..answer.decision }));
                 }
@@ -106,6 +109,13 @@ impl Requests {
         let hash = self.limiter.0.hasher.hash_one(&target.budget);
         (&self.refusals[hash as usize % REFUSALS_MAX], hash >> 32)
     }
+}
+
+/// Whether a request with these hits is refused.
+pub(crate) fn is_refused(decided: &[Decided], quotas: &[usize]) -> bool {
+    let is_over = |at: &usize| decided[*at].as_ref().is_some_and(refuses);
+    (0..decided.len()).any(|at| !quotas.contains(&at) && is_over(&at))
+        || !quotas.is_empty() && quotas.iter().all(is_over)
 }
 
 fn refuses(decided: &Result<Decision, Failure>) -> bool {

@@ -33,6 +33,13 @@ independent: true
 descriptors:
   - {key: user, rate_limit: {limit: 3, period: 50y}}
   - {key: site, rate_limit: {limit: 40, period: 50y}}
+---
+domain: models
+descriptors:
+  - {key: user, rate_limit: {name: usual, limit: 1, period: 50y}, detailed_metric: true}
+  - {key: plan, value: gold, rate_limit: {unlimited: True, replaces: [{name: usual}]}}
+  - {key: fast, rate_limit: {limit: 1, period: 50y}, quota_mode: true, metadata: {model: fast}}
+  - {key: slow, rate_limit: {limit: 3, period: 50y}, quota_mode: true, metadata: {model: slow}}
 ";
 
 /// One node with the [`RULES`], its port for gRPC, and the folder of its files.
@@ -139,7 +146,8 @@ fn a_sidecar_decides_from_its_share_without_owners_and_returns_it_when_it_stops(
     assert_eq!(client.post(&format!("{path}&shadow=true"), "").unwrap().status, 200);
     let asked = tokio::runtime::Runtime::new().unwrap().block_on(async {
         let mut own = request(&[("user", "ann")], 1);
-        own.descriptors[0].limit = Some(RateLimitOverride { requests_per_unit: 9, unit: 6 });
+        own.descriptors[0].limit =
+            Some(RateLimitOverride { requests_per_unit: 9, unit: 6, unit_multiplier: None });
         should_rate_limit(&channel(grpc), tonic::Request::new(own)).await
     });
     assert_eq!(asked.unwrap_err(), tonic::Code::Unavailable);
@@ -337,13 +345,15 @@ async fn envoy_is_told_of_each_descriptor() {
     assert_eq!(json(cluster.client(0).get("/v1/limiter/rules/shop/user/ann"))["remaining"], 2);
 
     let mut own = request(&all[..2], 1);
-    own.descriptors[0].limit = Some(RateLimitOverride { requests_per_unit: 9, unit: 6 });
+    own.descriptors[0].limit =
+        Some(RateLimitOverride { requests_per_unit: 9, unit: 6, unit_multiplier: None });
     own.descriptors[1].is_negative_hits = true;
     own.descriptors[0].hits_addend = Some(2);
     assert_eq!(ask(own).await, Ok((fine, vec![(fine, 7), (fine, 3)])));
     assert_eq!(ask(request(&[("user", &"x".repeat(2_000))], 1)).await, Ok((over, vec![(over, 0)])));
     let astray = RateLimitRequest { domain: "shp".into(), ..request(&all, 1) };
-    assert_eq!(ask(astray).await, Err(tonic::Code::NotFound));
+    assert_eq!(ask(astray).await, Ok((fine, vec![(fine, 0); 3])));
+    assert_eq!(cluster.metric(0, "peer_ring_limiter_unknown_domains_total"), Some(1));
     assert_eq!(ask(request(&[], 1)).await, Err(tonic::Code::InvalidArgument));
 
     let node = cluster.take(0);
@@ -375,6 +385,57 @@ async fn a_refused_request_of_envoy_costs_nothing_unless_its_domain_is_independe
     let hits = r#"peer_ring_limiter_hits_total{rule="shop.site",by="owners",outcome="admitted"}"#;
     assert_eq!(cluster.metric(0, hits), Some(4), "only the first refused request reaches the site");
     assert!(serves(&channel, "old", &[("user", "ann")], 0).await);
+}
+
+#[tokio::test]
+async fn a_rule_replaces_another_and_quotas_refuse_only_together() {
+    let (cluster, port, _folder) = with_rules(|_| String::new());
+    let (channel, both) = (channel(port), [("user", "ann"), ("plan", "gold")]);
+    for (descriptors, is_served) in
+        [(&both[..], true), (&both[..1], true), (&both[..1], false), (&both, true)]
+    {
+        assert_eq!(serves(&channel, "models", descriptors, 1).await, is_served);
+    }
+    let refused =
+        r#"peer_ring_limiter_detailed_hits_total{descriptor="models.user_ann",outcome="refused"}"#;
+    assert_eq!(cluster.metric(0, refused), Some(1));
+
+    for model in [Some("fast"), Some("slow"), Some("slow"), None] {
+        let quotas = RateLimitRequest {
+            domain: "models".into(),
+            ..request(&[("fast", ""), ("slow", "")], 1)
+        };
+        let response = should_rate_limit(&channel, tonic::Request::new(quotas)).await.unwrap();
+        assert_eq!(response.overall_code() == Code::Ok, model.is_some());
+        let told = format!("{:?}", response.dynamic_metadata);
+        assert_eq!(["fast", "slow"].into_iter().find(|it| told.contains(it)), model);
+    }
+}
+
+#[test]
+fn a_sliding_window_keeps_its_use_when_its_limit_crosses_that_of_the_log() {
+    let (cluster, _, _folder) = with_rules(|_| String::new());
+    let mut client = cluster.client(0);
+    let path = |key: &str, limit: u64, cost: u64| {
+        format!(
+            "/v1/limiter/keys/{key}?limit={limit}&period=50y&algorithm=sliding-window&cost={cost}"
+        )
+    };
+    let mut hit = |key, limit, cost| {
+        let answer = json(client.post(&path(key, limit, cost), ""));
+        (answer["admitted"] == true, answer["remaining"].as_u64().unwrap())
+    };
+    assert_eq!(
+        [hit("up", 100, 90), hit("up", 200, 1), hit("up", 200, 110), hit("up", 200, 9)],
+        [(true, 10), (true, 109), (false, 109), (true, 100)]
+    );
+    assert_eq!([hit("down", 200, 150), hit("down", 100, 1)], [(true, 50), (false, 0)]);
+    assert_eq!(hit("peeked", 100, 90), (true, 10));
+    for _ in 0..2 {
+        assert_eq!(json(client.get(&path("peeked", 200, 1)))["remaining"], 110);
+    }
+    client.delete(path("up", 200, 0).trim_end_matches("&cost=0"));
+    assert_eq!(json(client.post(&path("up", 200, 1), ""))["remaining"], 199);
 }
 
 #[tokio::test]
@@ -438,6 +499,18 @@ async fn every_front_asks_for_rights_in_the_limiter() {
             "{metrics}"
         );
         assert_eq!(metrics.contains("cret"), label.contains("cret"));
+    }
+
+    // A wrapped text and a wrapped number have the fields of the health service's messages.
+    for (service, expected) in
+        [("", Ok(1_i32)), ("ratelimit", Ok(1)), ("x", Err(tonic::Code::NotFound))]
+    {
+        let mut probe = tonic::client::Grpc::new(channel.clone());
+        probe.ready().await.unwrap();
+        let (asked, path) =
+            (tonic::Request::new(service.to_owned()), "/grpc.health.v1.Health/Check");
+        let told = probe.unary(asked, path.parse().unwrap(), ProstCodec::default()).await;
+        assert_eq!(told.map(tonic::Response::into_inner).map_err(|it| it.code()), expected);
     }
 
     let get = tonic::codegen::http::Request::get(PATH);

@@ -44,6 +44,9 @@ pub struct RateLimitOverride {
     pub requests_per_unit: u32,
     #[prost(enumeration = "Unit", tag = "2")]
     pub unit: i32,
+    /// A `google.protobuf.UInt32Value`.
+    #[prost(message, optional, tag = "3")]
+    pub unit_multiplier: Option<u32>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -52,6 +55,8 @@ pub struct RateLimitResponse {
     pub overall_code: i32,
     #[prost(message, repeated, tag = "2")]
     pub statuses: Vec<DescriptorStatus>,
+    #[prost(message, optional, tag = "6")]
+    pub dynamic_metadata: Option<prost_types::Struct>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -74,6 +79,9 @@ pub struct RateLimit {
     pub unit: i32,
     #[prost(string, tag = "3")]
     pub name: String,
+    /// A `google.protobuf.UInt32Value`.
+    #[prost(message, optional, tag = "4")]
+    pub unit_multiplier: Option<u32>,
 }
 
 /// A `google.protobuf.Duration` without a fraction.

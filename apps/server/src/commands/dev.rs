@@ -48,6 +48,7 @@ Examples:
   peer-ring dev
   peer-ring dev --nodes 5 --replicas 3
   peer-ring dev --data ./data
+  PEER_RING_LIMITER_RULES=rules.yml peer-ring dev --grpc-port 7801
   (sleep 5; echo add; sleep 5; echo remove n1; cat) | peer-ring dev
   PEER_RING_LOG=info peer-ring dev --resp-port 6379")]
 pub struct DevArgs {
@@ -63,6 +64,9 @@ pub struct DevArgs {
     /// The first node's HTTP port.
     #[arg(long, value_name = "PORT", default_value_t = 7501)]
     pub http_port: u16,
+    /// The first node's gRPC port, for Envoy's rate limit service. By default there is none.
+    #[arg(long, value_name = "PORT")]
+    pub grpc_port: Option<u16>,
     /// The first node's peer port.
     #[arg(long, value_name = "PORT", default_value_t = 7601)]
     pub peer_port: u16,
@@ -220,6 +224,7 @@ impl DevArgs {
         config.listen.resp =
             config.parts.has_redis.then(|| self.at(self.resp_port, at)).transpose()?;
         config.listen.http = Some(self.at(self.http_port, at)?);
+        config.listen.grpc = self.grpc_port.map(|port| self.at(port, at)).transpose()?;
         config.discovery = Some(DiscoverySection::Static(StaticSection { members }));
         config.ring.replicas = self.replicas;
         config.ring.settle_delay_ms = SETTLE_DELAY_MS;

@@ -1,0 +1,74 @@
+//! A sliding window whose limit has crossed [`LOG_MAX`].
+//!
+//! Its log and its weighted form are two records, with different owners. So a command that finds its own form empty looks
+//! at the other. If that has use, the use is copied, and the command is decided again. A copy counts from when it is made.
+
+use bytes::Bytes;
+use smallvec::SmallVec;
+
+use crate::app::{Action, Answer, Command};
+use crate::limit::{Algorithm, COUNT_MAX, LOG_MAX, Limit, Mode};
+
+/// A limit under which the record of this form has room for `burst`. As a shadow, it is not waited for long.
+fn form(limit: &Limit, has_log: bool, burst: u64) -> Limit {
+    let count = LOG_MAX + u64::from(!has_log);
+    Limit { count, burst, mode: Mode::Exact, slack: 0, is_shadow: true, ..limit.clone() }
+}
+
+/// An action on the other form of a budget, if it has one.
+pub(crate) fn at_other_form(budget: &Bytes, limit: &Limit, action: Action) -> Option<Command> {
+    if limit.algorithm != Algorithm::SlidingWindow {
+        return None;
+    }
+    let mut name = budget.to_vec();
+    name[0] ^= b'l' ^ b'w';
+    Some(Command::new(name.into(), form(limit, !limit.has_log(), COUNT_MAX), action))
+}
+
+/// The look at the other form, if `command` has found its own empty.
+pub(crate) fn look_after(command: &Command, answers: &[Answer]) -> Option<Command> {
+    let ((limit, action), answer) = (command.actions.first()?, answers.first()?);
+    if limit.algorithm != Algorithm::SlidingWindow || cost_of(action).is_none() {
+        return None;
+    }
+    let paid = answer.share.filter(|_| limit.mode == Mode::Leased).map_or(0, |it| it.amount);
+    let was_empty = answer.decision.remaining + charged(action, answer) + paid >= limit.burst;
+    was_empty.then(|| at_other_form(&command.budget, limit, Action::hit(0)))?
+}
+
+/// The command that takes `command` back, copies the use that the look has `found`, and repeats `command`.
+pub(crate) fn again(command: &Command, answers: &[Answer], found: &Answer) -> Option<Command> {
+    let (used, (limit, _)) = (COUNT_MAX - found.decision.remaining, command.actions.first()?);
+    if used == 0 {
+        return None;
+    }
+    let both = command.actions.iter().zip(answers);
+    let cost = both.map(|((_, action), answer)| charged(action, answer)).sum();
+    // There is no room for a second copy.
+    let once = form(limit, limit.has_log(), 2 * used - 1);
+    let mut actions: SmallVec<_> =
+        [(limit.clone(), Action::Refund { cost }), (once, Action::hit(used))].into_iter().collect();
+    actions.extend(command.actions.iter().map(|(limit, action)| match action {
+        Action::Hit { cost, .. } => (limit.clone(), Action::hit(*cost)),
+        other => (limit.clone(), Action::Peek { cost: cost_of(other).unwrap_or(0) }),
+    }));
+    Some(Command { budget: command.budget.clone(), actions })
+}
+
+/// Puts the decisions of the repetition in place of the first ones. A share stays, since it must be settled.
+pub(crate) fn correct(answers: &mut [Answer], again: &[Answer]) {
+    for (answer, again) in answers.iter_mut().zip(again.iter().skip(2)) {
+        answer.decision = again.decision;
+    }
+}
+
+fn cost_of(action: &Action) -> Option<u64> {
+    if let Action::Hit { cost, .. } | Action::Peek { cost } = action { Some(*cost) } else { None }
+}
+
+fn charged(action: &Action, answer: &Answer) -> u64 {
+    match action {
+        Action::Hit { cost, .. } if !answer.decision.is_over => *cost,
+        _ => 0,
+    }
+}
