@@ -21,6 +21,9 @@ nodeSelector: {}
 tolerations: []
 podAnnotations: {}
 
+# The rate limiter's rules: a list of domains. With any, Envoy's service is at port 7801. A change restarts no pod.
+rules: []
+
 # A node's configuration. The chart sets cluster, listen, discovery, data.directory, tls and users itself.
 config:
   ring:

@@ -1,6 +1,14 @@
 {{- define "peer-ring.own" -}}
 cluster: {{ .Release.Name | quote }}
-listen: {peers: "0.0.0.0:7601", resp: "0.0.0.0:7401", http: "0.0.0.0:7501", operate: "127.0.0.1:7701"}
+listen:
+  peers: "0.0.0.0:7601"
+  resp: "0.0.0.0:7401"
+  http: "0.0.0.0:7501"
+  operate: "127.0.0.1:7701"
+{{- if .Values.rules }}
+  grpc: "0.0.0.0:7801"
+limiter: {rules: /config/rules.yml}
+{{- end }}
 discovery:
   kubernetes: {service: {{ .Release.Name | quote }}, port: peers}
 data: {directory: /data}

@@ -5,3 +5,10 @@ metadata:
 data:
   node.yml: |
     {{- include "peer-ring.config" . | nindent 4 }}
+  {{- with .Values.rules }}
+  rules.yml: |
+    {{- range . }}
+    ---
+    {{- toPrettyJson . | nindent 4 }}
+    {{- end }}
+  {{- end }}

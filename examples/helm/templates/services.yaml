@@ -26,6 +26,10 @@ spec:
       port: 7401
     - name: http
       port: 7501
+    {{- if .Values.rules }}
+    - name: grpc
+      port: 7801
+    {{- end }}
 ---
 # Drains of machines take one node at a time, and only while the others are ready.
 apiVersion: policy/v1

@@ -103,6 +103,10 @@ spec:
               containerPort: 7401
             - name: http
               containerPort: 7501
+            {{- if .Values.rules }}
+            - name: grpc
+              containerPort: 7801
+            {{- end }}
           # Whether the process lives: one that does not is started again.
           livenessProbe:
             httpGet:
