@@ -96,6 +96,7 @@ async fn change(
     let Json(Change { name, key, params, fail_fast }) = request?;
     let function =
         lock(&proposer.functions).get(&name).cloned().or_else(|| function::built_in(&name));
+    let function = function.or_else(|| function::versioned_read(&name));
     let function = function.ok_or(Problem(StatusCode::NOT_FOUND, "UnknownChangeFunction", name))?;
     if fail_fast && !lock(&proposer.busy).insert(key.clone()) {
         return Err(Problem::bad(

@@ -38,7 +38,7 @@ struct Configuration {
 #[derive(Serialize, Deserialize)]
 struct Acceptors {
     nodes: Vec<Acceptor>,
-    /// Of the up to three among them that own a key.
+    /// Of those among them that own a key.
     quorum: usize,
 }
 
@@ -71,7 +71,7 @@ async fn ls(State(node): State<Node>) -> Result<Json<Configuration>, Problem> {
             port: port(&it.address).unwrap_or(0),
         };
         let nodes: Vec<_> = members.map(acceptor).collect();
-        Acceptors { quorum: majority(&nodes), nodes }
+        Acceptors { quorum: majority(&node, &nodes), nodes }
     };
     let (prepare, accept) = (set(|tenure| tenure == Tenure::Member), set(|_| true));
     Ok(Json(Configuration {
@@ -91,7 +91,8 @@ async fn configure(
     if wanted.config_version != now.config_version {
         return Err(Problem::bad("ConfigVersionMismatch", format!("it is {}", now.config_version)));
     }
-    if [&wanted.prepare, &wanted.accept].iter().any(|set| set.quorum != majority(&set.nodes)) {
+    if [&wanted.prepare, &wanted.accept].iter().any(|set| set.quorum != majority(&node, &set.nodes))
+    {
         return Err(Problem::bad("ConfigWriteProblem", "a quorum is a majority of a key's owners"));
     }
     if wanted.prepare.nodes.iter().any(|it| !now.prepare.nodes.contains(it)) {
@@ -210,8 +211,9 @@ async fn until<F: Future<Output = bool>>(is_done: impl Fn() -> F) -> Result<(), 
     tokio::time::timeout(PATIENCE, wait).await.map_err(late)
 }
 
-fn majority(nodes: &[Acceptor]) -> usize {
-    nodes.len().min(3) / 2 + 1
+fn majority(node: &Node, nodes: &[Acceptor]) -> usize {
+    let owners_max = node.view().ring.as_ref().map_or(0, |ring| ring.replicas_min());
+    nodes.len().min(owners_max.into()) / 2 + 1
 }
 
 fn name(text: &str) -> Result<NodeName, Problem> {

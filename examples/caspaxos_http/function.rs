@@ -40,6 +40,11 @@ pub fn built_in(name: &str) -> Option<Value> {
     })
 }
 
+/// The read that goes with `cas`: a new register has the version 0. A client may register another under its name.
+pub fn versioned_read(name: &str) -> Option<Value> {
+    (name == "get").then(|| json!(["or", ["state"], {"ver": 0, "val": null}]))
+}
+
 /// Whether `function` is well-formed.
 pub fn is_valid(function: &Value) -> bool {
     match function {

@@ -2,6 +2,7 @@
 
 use std::ops::{Bound, ControlFlow};
 
+use peer_ring::core::quorum::{Need, REPLICAS_MAX};
 use peer_ring::{App, Key, Plan, Records};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -58,7 +59,7 @@ impl App for Registers {
     fn plan(&self, command: &Command) -> Plan {
         match command {
             Command::Change { .. } => self.plan,
-            Command::List => Plan::read(3, 2),
+            Command::List => Plan { need: Need::Majority, ..Plan::read(REPLICAS_MAX, 1) },
         }
     }
 

@@ -85,9 +85,39 @@ fn client(port: u16) -> Http {
 }
 
 #[test]
+fn five_acceptors_on_their_own_addresses_outlive_any_two() {
+    let ips = ports::ips(5);
+    let all = Vec::from_iter(ips.iter().map(|ip| format!("{ip}:7910"))).join(",");
+    let start = |at: usize| {
+        let (number, http) = ((at + 1).to_string(), format!("{}:7900", ips[at]));
+        let mut command = Command::new(env!("CARGO_BIN_EXE_caspaxos_http"));
+        Process::start(command.args([&number, "--acceptors", &all, "--http", &http]))
+    };
+    let (mut running, http) =
+        (Vec::from_iter((0..5).map(start)), |at| Http::new(format!("{}:7900", ips[at])));
+    until("all are acceptors", PATIENCE, || {
+        // A majority founds the cluster, and any other is admitted.
+        (1..=5).for_each(|it| drop(http(0).ask("POST", &format!("/control/add-accept/a{it}"), "")));
+        let shown = http(0).get("/configuration");
+        shown.status == 200 && shown.json()["prepare"]["nodes"].as_array().unwrap().len() == 5
+    });
+    assert_eq!(http(0).get("/configuration").json()["accept"]["quorum"], 3);
+    let all_increase = |to: u64| {
+        for key in 0..20 {
+            let change = json!({"name": "inc", "key": key.to_string()});
+            assert_eq!(http(0).ask("POST", "/change", change).json()["value"], to);
+        }
+    };
+    all_increase(1);
+    running.truncate(3);
+    all_increase(2);
+}
+
+#[test]
 fn changes_have_their_shapes_and_errors() {
     let acceptors = Acceptors::three();
     let first = || json!({"ver": 0, "val": "a"});
+    assert_eq!(acceptors.change(3, "get", "k", Value::Null), (200, json!({"ver": 0, "val": null})));
     assert_eq!(acceptors.change(1, "cas", "k", first()), (200, json!({"ver": 1, "val": "a"})));
     assert_eq!(acceptors.change(2, "cas", "k", first()), (400, json!("UpdateError")));
     let greater = json!(["if", ["<", ["or", ["state"], 0], ["params"]], ["params"], ["state"]]);
