@@ -36,7 +36,7 @@ struct Options {
     /// The addresses of all nodes, separated by commas.
     #[arg(long, env = "VIEW", value_delimiter = ',', required = true)]
     view: Vec<String>,
-    /// The number of shards. Without it the node joins a cluster, and is in no shard.
+    /// The number of shards. Without it the node joins a cluster, and is in no shard. Nodes that all lack it are one shard.
     #[arg(long, env = "SHARD_COUNT")]
     shard_count: Option<usize>,
     /// Where records are kept. Without it they are only in memory.
@@ -74,7 +74,8 @@ async fn main() -> anyhow::Result<()> {
     config.cluster = "causal-kv".into();
     config.listen = own.to_socket_addrs()?.next().context("SOCKET_ADDRESS has no address")?;
     (config.advertise, config.data) = (Some(own), data_directory);
-    config.changes.bootstrap_expect = Some(usize::MAX);
+    // A node without a count must hear from all that there is no cluster.
+    config.changes.bootstrap_expect = Some(nodes.len());
     if let Some(count) = shard_count {
         ensure!(count > 0, "SHARD_COUNT must be at least 1");
         ensure!(shards::fit(count, nodes.len()) || count == 1, "SHARD_COUNT: {}", shards::TOO_MANY);
@@ -94,11 +95,13 @@ async fn main() -> anyhow::Result<()> {
     let (listed, discovered) = watch::channel(nodes);
     let routes = |node: Handle<Kv>| {
         let admin = peer_ring::admin::router(node.clone());
-        let server = Server { view: View::new(listed), node };
+        let server = Arc::new(Server { view: View::new(listed), node });
+        let watching = Arc::clone(&server);
+        server.node.spawn(move || shards::finish_moves(watching));
         keys::routes()
             .merge(shards::routes())
             .merge(view::routes())
-            .with_state(Arc::new(server))
+            .with_state(server)
             .merge(admin)
             .layer(axum::middleware::map_response(as_problem))
     };

@@ -3,6 +3,7 @@
 //! So adding a member and resharding are both one order that changes zones. The ring does the rest: the
 //! voters agree on it, keys move while they are served, and a crash at any step loses nothing.
 
+use std::collections::BTreeMap;
 use std::num::NonZeroU8;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -15,7 +16,7 @@ use futures::future::try_join_all;
 use peer_ring::core::id::PartitionId;
 use peer_ring::core::key::Partitions;
 use peer_ring::core::reconfiguration::policy::{Change, Order, OrderRefused};
-use peer_ring::core::ring::Ring;
+use peer_ring::core::ring::{Ring, Tenure};
 use peer_ring::{Handle, Key, Member, NodeName, OrderError, Placement};
 use peer_ring_kv::{Action, Command, Kv, Quorum, Reply};
 use serde_json::json;
@@ -26,6 +27,11 @@ use crate::{Answer, Problem, Server, ok, parse};
 const PARTITIONS: usize = 120;
 /// How long a request waits for keys to move. They go on moving afterwards.
 const PATIENCE: Duration = Duration::from_secs(60);
+/// How long a move waits for a member that is down, if no request waits for that move.
+const ORPHANED_AFTER: Duration = Duration::from_secs(5);
+
+/// A zone for each of some nodes.
+type Zones = Vec<(NodeName, Option<String>)>;
 
 pub const TOO_MANY: &str = "Not enough nodes to provide fault tolerance with requested shard count";
 
@@ -73,8 +79,8 @@ fn shard_of(partition: PartitionId, count: usize) -> usize {
 }
 
 fn members_of(members: &[Member], shard: usize, count: usize) -> Vec<&Member> {
-    let zone = zone(shard, count);
-    members.iter().filter(|member| member.zone.as_deref() == Some(&zone)).collect()
+    let (zone, are_one) = (zone(shard, count), members.iter().all(|member| member.zone.is_none()));
+    members.iter().filter(|member| are_one || member.zone.as_deref() == Some(&zone)).collect()
 }
 
 /// The shards of the current ring.
@@ -167,7 +173,10 @@ async fn add_member(
         {
             return Err(Problem::bad("Its shard would be left with one node"));
         }
-        Ok(vec![(node.name.clone(), Some(zone(shard, shards.count)))])
+        // In a cluster without zones, the others would otherwise leave the shard.
+        let stay = shards.members(shard).into_iter().filter(|it| server.is_up(it.seat()));
+        let all = stay.map(|it| &it.name).filter(|it| **it != node.name).chain([&node.name]);
+        Ok(all.map(|name| (name.clone(), Some(zone(shard, shards.count)))).collect())
     })
     .await?;
     ok(json!({ "result": "node added to shard" }))
@@ -178,44 +187,51 @@ async fn reshard(State(server): State<Arc<Server>>, body: Bytes) -> Answer {
     let count = count.as_u64().or_else(|| count.as_str()?.parse().ok()).filter(|count| *count > 0);
     let count =
         count.ok_or(Problem::bad("PUT request does not specify a shard count above 0"))? as usize;
-    change(&server, |shards| {
-        let up: Vec<_> =
-            shards.ring.members().iter().filter(|it| server.is_up(it.seat())).collect();
-        let deal = |(at, it): (usize, &&Member)| (it.name.clone(), Some(zone(at % count, count)));
-        fit(count, up.len())
-            .then(|| up.iter().enumerate().map(deal).collect())
-            .ok_or(Problem::bad(TOO_MANY))
-    })
-    .await?;
+    change(&server, |shards| deal(&server, shards, count)).await?;
     ok(json!({ "result": "resharded" }))
+}
+
+/// Deals the nodes of the view to `count` shards.
+fn deal(server: &Server, shards: &Shards, count: usize) -> Result<Zones, Problem> {
+    let view = server.view.addresses(&server.node);
+    let up = shards.ring.members().iter().filter(|it| server.is_up(it.seat()));
+    let (seen, deleted): (Vec<_>, Vec<_>) = up.partition(|it| view.contains(&*it.address));
+    let dealt =
+        seen.iter().enumerate().map(|(at, it)| (it.name.clone(), Some(zone(at % count, count))));
+    let all = || dealt.chain(deleted.iter().map(|it| (it.name.clone(), None))).collect();
+    fit(count, seen.len()).then(all).ok_or(Problem::bad(TOO_MANY))
 }
 
 /// Orders the zones that `choose` returns, and waits until the keys have moved. Members that are down
 /// could not take theirs, and are removed.
 async fn change(
     server: &Server,
-    choose: impl Fn(&Shards) -> Result<Vec<(NodeName, Option<String>)>, Problem>,
+    choose: impl Fn(&Shards) -> Result<Zones, Problem>,
 ) -> Result<(), Problem> {
-    let (start, mut ordered, mut removed) = (Instant::now(), None, Vec::new());
+    let (start, mut ordered) = (Instant::now(), None);
     while start.elapsed() < PATIENCE {
         let shards = Shards::of(&server.node)?;
         let ring = &shards.ring;
-        let down = ring.members().iter().filter(|member| !server.is_up(member.seat()));
-        let down: Vec<_> = down.map(|member| member.name.clone()).collect();
-        if ring.is_moving() && down.iter().any(|name| !removed.contains(name)) {
-            // The move would wait for that member, so it begins again without it.
+        if waits_for_the_dead(server, ring) {
+            // So it begins again without them.
             if server.node.order(Order::Cancel).await.is_ok() {
-                (ordered, removed) = (None, down);
+                ordered = None;
             }
-        } else if ordered.is_some_and(|epoch| epoch <= ring.epoch()) && !ring.is_moving() {
-            // The other nodes have learnt of it by now, so a client may ask any of them next.
-            tokio::time::sleep(Duration::from_millis(100)).await;
-            return Ok(());
-        } else if ordered.is_none() {
-            let change =
-                Change { zones: choose(&shards)?, remove: down.clone(), ..Change::default() };
+        } else if let Some((epoch, zones)) = &ordered {
+            if *epoch <= ring.epoch() && !ring.is_moving() {
+                if has_zones(ring, zones) {
+                    // The other nodes have learnt of it by now, so a client may ask any of them next.
+                    tokio::time::sleep(Duration::from_millis(100)).await;
+                    return Ok(());
+                }
+                ordered = None;
+            }
+        } else {
+            let down = ring.members().iter().filter(|member| !server.is_up(member.seat()));
+            let (remove, zones) = (down.map(|it| it.name.clone()).collect(), choose(&shards)?);
+            let change = Change { zones: zones.clone(), remove, ..Change::default() };
             match server.node.order(Order::Apply { epoch: Some(ring.epoch()), change }).await {
-                Ok(epoch) => (ordered, removed) = (Some(epoch), down),
+                Ok(epoch) => ordered = Some((epoch, zones)),
                 Err(OrderError::Refused(OrderRefused::Busy | OrderRefused::Outdated { .. })) => {}
                 Err(error) => return Err(Problem::later(error)),
             }
@@ -223,6 +239,49 @@ async fn change(
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
     Err(Problem::later("Keys are still moving; `peer-ring transfers` shows them"))
+}
+
+fn waits_for_the_dead(server: &Server, ring: &Ring) -> bool {
+    let is_awaited = |it: &Member| it.tenure != Tenure::Leaving && !server.is_up(it.seat());
+    ring.is_moving() && ring.members().iter().any(is_awaited)
+}
+
+/// Whether each of these nodes has its zone, if it is a member.
+fn has_zones(ring: &Ring, zones: &Zones) -> bool {
+    let has_it = |(name, zone): &(NodeName, Option<String>)| {
+        ring.member(name.seat()).is_none_or(|it| it.zone.as_deref() == zone.as_deref())
+    };
+    zones.iter().all(has_it)
+}
+
+/// Finishes a change of shards whose request has died with its node. The first member that is up does so.
+pub async fn finish_moves(server: Arc<Server>) {
+    let (mut settled, mut is_fine_at) = (Zones::new(), Instant::now());
+    loop {
+        tokio::time::sleep(Duration::from_millis(500)).await;
+        let Ok(Shards { ring, count }) = Shards::of(&server.node) else { continue };
+        let zone_of = |it: &Member| (it.name.clone(), it.zone.as_deref().map(str::to_owned));
+        if !ring.is_moving() {
+            settled = ring.members().iter().map(zone_of).collect();
+        }
+        let up = || ring.members().iter().filter(|it| server.is_up(it.seat()));
+        let is_first = up().next().is_some_and(|it| it.name == *server.node.name());
+        if !is_first || !waits_for_the_dead(&server, &ring) || has_zones(&ring, &settled) {
+            is_fine_at = Instant::now();
+        } else if is_fine_at.elapsed() >= ORPHANED_AFTER {
+            let wanted: Zones = up().map(zone_of).collect();
+            let mut sizes = BTreeMap::from_iter((0..count).map(|it| (Some(zone(it, count)), 0)));
+            wanted.iter().for_each(|(_, zone)| _ = sizes.get_mut(zone).map(|size| *size += 1));
+            let choose = |shards: &Shards| match sizes.values().all(|size| *size >= 2) {
+                true => Ok(wanted.clone()),
+                false => deal(&server, shards, count).or(Ok(wanted.clone())),
+            };
+            if let Err(Problem(_, why)) = change(&server, choose).await {
+                tracing::warn!("the shards cannot change without the nodes that are down: {why}");
+            }
+            is_fine_at = Instant::now();
+        }
+    }
 }
 
 #[cfg(test)]

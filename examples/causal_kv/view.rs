@@ -1,4 +1,4 @@
-//! `/view`: the nodes that are up, as this node sees them.
+//! `/view`: the nodes that are up, and that no client has deleted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -9,9 +9,12 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::routing::get;
 use axum::{Json, Router};
+use futures::future::join_all;
 use peer_ring::{Handle, NodeId, NodeName, PeerState, Seat, Sighting};
 use peer_ring_kv::Kv;
 use serde_json::{Value, json};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
 use tokio::sync::watch;
 
 use crate::{Answer, Problem, Server, ok, parse};
@@ -19,6 +22,8 @@ use crate::{Answer, Problem, Server, ok, parse};
 /// How long a node is in the view although it has never answered.
 const GRACE: Duration = Duration::from_secs(5);
 const NODES_MAX: usize = 1_000;
+/// How long an edit waits for another node.
+const BROADCAST_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub struct View {
     /// The nodes that this one connects to, besides the members.
@@ -93,7 +98,8 @@ async fn show(State(server): State<Arc<Server>>) -> Answer {
 }
 
 async fn add(State(server): State<Arc<Server>>, body: Bytes) -> Answer {
-    let (node, Server { view, .. }) = (address_in(&parse(&body)?)?, &*server);
+    let body = parse(&body)?;
+    let (node, Server { view, .. }) = (address_in(&body)?, &*server);
     if view.addresses(&server.node).contains(&node.address) {
         return ok(json!({ "result": "already present" }));
     }
@@ -102,15 +108,41 @@ async fn add(State(server): State<Arc<Server>>, body: Bytes) -> Answer {
     }
     view.edits().insert(node.address.clone(), Edit::Added(Instant::now()));
     view.listed.send_modify(|listed| listed.extend((!listed.contains(&node)).then_some(node)));
+    broadcast(&server, "PUT", body).await;
     Ok((StatusCode::CREATED, Json(json!({ "result": "added" }))))
 }
 
 async fn delete(State(server): State<Arc<Server>>, body: Bytes) -> Answer {
-    let (node, Server { view, .. }) = (address_in(&parse(&body)?)?, &*server);
+    let body = parse(&body)?;
+    let (node, Server { view, .. }) = (address_in(&body)?, &*server);
     if !view.addresses(&server.node).contains(&node.address) {
         return Err(Problem::missing("View has no such replica"));
     }
     let id = server.node.view().health.id(node.name.seat());
     view.edits().insert(node.address, Edit::Deleted(id));
+    broadcast(&server, "DELETE", body).await;
     ok(json!({ "result": "deleted" }))
+}
+
+/// Repeats a client's edit at the other members that are up.
+async fn broadcast(server: &Server, method: &str, body: Value) {
+    let Some(ring) = server.node.view().ring.clone().filter(|_| body["broadcast"] != true) else {
+        return;
+    };
+    let body = json!({ "socket-address": body["socket-address"], "broadcast": true }).to_string();
+    let length = body.len();
+    let request =
+        format!("{method} /view HTTP/1.1\r\nhost: node\r\ncontent-length: {length}\r\n\r\n{body}");
+    let tell = async |address: &str| {
+        let mut stream = TcpStream::connect(address).await?;
+        stream.write_all(request.as_bytes()).await?;
+        stream.read_u8().await
+    };
+    let others = ring
+        .members()
+        .iter()
+        .filter(|it| it.name != *server.node.name() && server.is_up(it.seat()));
+    let told: Vec<_> =
+        others.map(|it| tokio::time::timeout(BROADCAST_TIMEOUT, tell(&it.address))).collect();
+    join_all(told).await;
 }

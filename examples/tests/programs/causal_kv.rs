@@ -181,12 +181,45 @@ fn every_verb_answers_alike_at_owners_and_elsewhere() {
         [view("PUT"), view("DELETE")],
         [result(200, "already present"), result(200, "deleted")]
     );
-    assert_eq!(nodes.view(0).as_array().unwrap().len(), 3);
+    assert_eq!([0, 1, 3].map(|at| nodes.view(at).as_array().unwrap().len()), [3; 3]);
     assert_eq!(
         [view("DELETE"), view("PUT")],
         [error(404, "View has no such replica"), result(201, "added")]
     );
-    assert_eq!(nodes.view(0), json!(nodes.addresses));
+    assert!((0..4).all(|at| nodes.view(at) == json!(nodes.addresses)));
+}
+
+#[test]
+fn nodes_that_all_lack_a_count_are_one_shard() {
+    let (mut nodes, mut client) = (Nodes::found(0, 0, 4), Client::default());
+    (0..4).for_each(|at| nodes.start(at, Command::new(PROGRAM), 4, None));
+    (0..4).for_each(|at| nodes.http(at).until_replicated(4));
+    client.write(&mut [nodes.http(0), nodes.http(1)], 0..10);
+    assert_eq!(nodes.add_member(0, "s0", &nodes.addresses[3]).status, 200);
+    assert_eq!((nodes.members(0, 0).len(), nodes.key_count(1, 0)), (4, 10));
+    assert_eq!(of(nodes.reshard(0, 2)), result(200, "resharded"));
+    client.check(&mut [nodes.http(2), nodes.http(3)], 0..10);
+}
+
+#[test]
+#[ignore = "it takes long"]
+fn the_others_finish_a_resharding_whose_node_stays_dead() {
+    let (mut nodes, mut client) = (Nodes::found(7, 2, 7), Client::default());
+    client.write(&mut [nodes.http(0)], 0..200);
+    // No move ends while a member is stopped.
+    nodes.running[6].as_ref().unwrap().signal("STOP");
+    let mut first = nodes.http(0);
+    let order =
+        std::thread::spawn(move || first.ask("PUT", "/shard/reshard", json!({ "shard-count": 3 })));
+    until("it is decided", PATIENCE, || {
+        nodes.field(1, "/shard/ids", "shard-ids").as_array().unwrap().len() == 3
+    });
+    nodes.running[0] = None;
+    nodes.running[6].as_ref().unwrap().signal("CONT");
+    order.join().unwrap();
+    (1..7).for_each(|at| nodes.http(at).until_replicated(6));
+    assert_eq!([0, 1, 2].map(|shard| nodes.members(1, shard).len()), [2; 3]);
+    client.check(&mut [nodes.http(1), nodes.http(6)], 0..200);
 }
 
 #[test]
