@@ -123,6 +123,9 @@ impl Server {
         match node.ask(Command { position: position.position(), key: key.to_owned(), action }).await
         {
             Ok(Reply::Entry(entry)) => Ok(entry),
+            Ok(Reply::Ahead) => {
+                Err(Status::invalid_argument("the clock is ahead of the cluster's own"))
+            }
             Ok(Reply::Keys(_)) => Err(Status::internal("the reply is of another command")),
             Err(failure @ Failure::TooLarge { .. }) => {
                 Err(Status::invalid_argument(failure.to_string()))
@@ -248,9 +251,6 @@ impl node_server::Node for Server {
             given(request.into_inner().clocked_entry, "clocked_entry")?;
         let (Entry { key, value }, ClockValue { epoch, clock }) =
             (given(entry, "entry")?, given(clock, "clock")?);
-        if epoch >= store::OWN_EPOCHS {
-            return Err(Status::invalid_argument("epochs from 2^63 on are those of Cluster.Set"));
-        }
         match self.ask(&key, Action::SetAt(value.into(), (epoch, clock))).await? {
             None => Ok(SetResponse {}.into()),
             Some(((epoch, clock), _)) => Err(Status::failed_precondition(format!(

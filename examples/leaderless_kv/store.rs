@@ -7,6 +7,7 @@ use bytes::Bytes;
 use peer_ring::core::app::encode;
 use peer_ring::core::id::AppId;
 use peer_ring::core::quorum::Need;
+use peer_ring::core::record::Version;
 use peer_ring::core::ring::{Definition, Definitions};
 use peer_ring::{App, Key, Plan, Records};
 use serde::{Deserialize, Serialize};
@@ -19,8 +20,8 @@ pub struct Store(pub Arc<Rendezvous>);
 /// An epoch and a count.
 pub type Clock = (u64, u64);
 
-/// The epochs of the cluster's own writes begin here, above those of all callers.
-pub const OWN_EPOCHS: u64 = 1 << 63;
+/// The epochs of the cluster's own writes begin here.
+const OWN_EPOCHS: u64 = 1 << 63;
 
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Command {
@@ -46,6 +47,8 @@ pub enum Reply {
     /// What a read found, or the later entry that a write met.
     Entry(Option<(Clock, Bytes)>),
     Keys(Vec<String>),
+    /// The caller's clock is above that of the cluster's next write.
+    Ahead,
 }
 
 impl App for Store {
@@ -71,6 +74,11 @@ impl App for Store {
         match action {
             Action::Get | Action::GetOne => return Reply::Entry(entry(records, &key)),
             Action::Set(value) => records.put_as(key, &(None::<Clock>, value)),
+            Action::SetAt(_, clock)
+                if records.version().is_none_or(|now| clock > clock_of(now)) =>
+            {
+                return Reply::Ahead;
+            }
             Action::SetAt(value, clock) => match entry(records, &key) {
                 Some(held) if held.0 >= clock && held != (clock, value.clone()) => {
                     return Reply::Entry(Some(held));
@@ -115,7 +123,11 @@ impl App for Store {
 fn entry(records: &mut Records<'_>, key: &str) -> Option<(Clock, Bytes)> {
     let version = records.record(key)?.freshness.version;
     let (clock, value): (Option<Clock>, _) = records.get_as(key)?;
-    Some((clock.unwrap_or((OWN_EPOCHS + version.epoch.0, version.stamp.0)), value))
+    Some((clock.unwrap_or(clock_of(version)), value))
+}
+
+fn clock_of(version: Version) -> Clock {
+    (OWN_EPOCHS + version.epoch.0, version.stamp.0)
 }
 
 #[cfg(test)]

@@ -228,6 +228,13 @@ async fn one_port_has_all_services_and_their_errors() {
         [set_at("late", 9, 9).await, set_at("forged", u64::MAX, 0).await],
         [Err(Code::FailedPrecondition), Err(Code::InvalidArgument)]
     );
+    until_async("its copy is there", PATIENCE, async || {
+        nodes.copy(0, "k").await.unwrap().entry.unwrap().value == "second"
+    })
+    .await;
+    let ClockValue { epoch, clock } = nodes.copy(0, "k").await.unwrap().clock.unwrap();
+    assert_eq!(set_at("third", epoch, clock + 1).await, Ok(()));
+    assert_eq!(get(&nodes.channel(1), "k").await.unwrap(), "third");
 
     let mut binary = binary_client::BinaryClient::new(channel.clone());
     let entry = BinaryEntry { key: "k".into(), value: vec![0xff, 0].into() };
