@@ -1,20 +1,23 @@
 //! How long a command may hold its thread.
 //!
-//! Work is counted in **steps**, so a node that is paused or starved refuses nothing. A step stands for at most about 70 ns.
+//! Work is counted in **steps**, so a node that is paused or starved refuses nothing. A step stands for about 40 ns, so that a command
+//! which a hedge repeats still ends within half a second.
 //! What reads, writes or matches for a command [charges](crate::app::Records::charge) it. A command that has too many
 //! steps is unwound at that place, so its code needs no checks of its own.
 //!
-//! A pipeline may bring a thousand long commands at once. So one turn of a shard has a limit too, beyond which the shard
-//! takes only short ones.
+//! A pipeline may bring a thousand long commands at once. So a **turn**, the inputs that a shard is given at one instant, has
+//! a limit too. Beyond it the shard takes only short ones.
 
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use crate::actor::Instant;
+
 /// The default limit of one command.
 pub const STEPS_MAX: u64 = 5_000_000;
 /// Copying so many bytes is a step.
-pub const BYTES_A_STEP: u64 = 128;
+pub const BYTES_A_STEP: u64 = 48;
 /// A command of up to so many steps is short.
 pub(crate) const SHORT_STEPS_MAX: u64 = 20_000;
 /// A turn takes long commands until they add up to so many of the longest.
@@ -25,11 +28,13 @@ const LONGEST_IN_A_TURN: u64 = 3;
 pub(crate) struct Turn {
     steps_max: AtomicU64,
     long_steps: AtomicU64,
+    /// When they were taken.
+    at: AtomicU64,
 }
 
 impl Default for Turn {
     fn default() -> Self {
-        Self { steps_max: AtomicU64::new(STEPS_MAX), long_steps: AtomicU64::new(0) }
+        Self { steps_max: AtomicU64::new(STEPS_MAX), long_steps: 0.into(), at: 0.into() }
     }
 }
 
@@ -38,15 +43,19 @@ impl Turn {
         self.steps_max.store(steps_max, Ordering::Relaxed);
     }
 
+    /// Ends the turn, unless it is that of `now`.
     #[inline]
-    pub fn end(&self) {
-        self.long_steps.store(0, Ordering::Relaxed);
+    pub fn go_on(&self, now: Instant) {
+        if self.at.load(Ordering::Relaxed) != now.0 {
+            self.long_steps.store(0, Ordering::Relaxed);
+        }
     }
 
     /// Counts a command that has ended.
     #[inline]
-    pub fn add(&self, steps: u64) {
+    pub fn add(&self, now: Instant, steps: u64) {
         if steps > SHORT_STEPS_MAX {
+            self.at.store(now.0, Ordering::Relaxed);
             self.long_steps.fetch_add(steps.min(self.steps_max()), Ordering::Relaxed);
         }
     }
@@ -113,15 +122,17 @@ mod tests {
     #[test]
     fn only_long_commands_fill_a_turn_and_only_they_are_then_turned_away() {
         let turn = Turn::default();
-        (0..10_000).for_each(|_| turn.add(SHORT_STEPS_MAX));
-        turn.add(u64::MAX);
-        turn.add(STEPS_MAX);
+        (0..10_000).for_each(|_| turn.add(Instant(1), SHORT_STEPS_MAX));
+        turn.add(Instant(1), u64::MAX);
+        turn.add(Instant(1), STEPS_MAX);
         assert_eq!(turn.steps_max(), STEPS_MAX);
-        turn.add(STEPS_MAX);
+        turn.add(Instant(1), STEPS_MAX);
         turn.review(SHORT_STEPS_MAX);
         let unwound = catch_unwind(|| TooMuchWork::catch(|| turn.review(SHORT_STEPS_MAX + 1)));
         assert!(is_cause(unwound.unwrap_err().as_ref()), "an app must not answer it as too large");
-        turn.end();
+        turn.go_on(Instant(1));
+        assert!(turn.is_full());
+        turn.go_on(Instant(2));
         assert_eq!(turn.steps_max(), STEPS_MAX);
     }
 }

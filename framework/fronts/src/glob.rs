@@ -9,7 +9,7 @@ use peer_ring_core::work::STEPS_MAX;
 
 /// So many comparisons are a [step](peer_ring_core::work).
 #[doc(hidden)]
-pub const COMPARISONS_A_STEP: u64 = 16;
+pub const COMPARISONS_A_STEP: u64 = 6;
 /// What a front may compare at once for keys or topics, and for the names of its commands or settings.
 #[doc(hidden)]
 pub const COMPARISONS_MAX: u64 = STEPS_MAX * COMPARISONS_A_STEP / 2;

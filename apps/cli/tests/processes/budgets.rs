@@ -10,9 +10,10 @@ use crate::harness::growing::Growing;
 
 const MIB: usize = 1 << 20;
 
-fn one(more: &str) -> Growing {
-    let mut cluster = Growing::new(&format!("ring: {{partitions: 4}}\n{more}"));
-    cluster.launch(0);
+/// One node with these variables. A build for tests takes seconds for a command's steps.
+fn one(variables: &[(&str, &str)]) -> Growing {
+    let mut cluster = Growing::new("ring: {partitions: 4}\n");
+    cluster.launch_with(0, &[variables, &[("PEER_RING_REQUESTS_TIMEOUT_MS", "60000")]].concat());
     cluster.wait_replicated();
     cluster
 }
@@ -25,19 +26,18 @@ fn buffers(cluster: &Growing) -> u64 {
     cluster.metric(0, "peer_ring_buffers_bytes").unwrap()
 }
 
-/// Makes `{t}large`, which takes a hundredth of a command's steps to read, and returns a command that reads it `times`.
+/// Makes `{t}large`, which takes about a twentieth of a command's steps to read, and returns a command that reads it `times`.
 fn union_of_a_large_set(client: &mut Redis, times: usize) -> String {
-    for member in 0..6 {
-        assert_eq!(client.ask_bytes(&[b"SADD", b"{t}large", &vec![member; MIB / 2]]), ":1");
-    }
+    let members = Vec::from_iter((0..10_000).map(|it| it.to_string())).join(" ");
+    assert_eq!(client.ask(&format!("SADD {{t}}large {members}")), ":10000");
     format!("SUNIONSTORE {{t}}union{}", " {t}large".repeat(times))
 }
 
 #[test]
 fn a_command_with_too_much_work_writes_nothing_and_spares_its_neighbours() {
-    let cluster = one("");
+    let cluster = one(&[]);
     let mut client = connect_to(&cluster);
-    let long = union_of_a_large_set(&mut client, 1_000);
+    let long = union_of_a_large_set(&mut client, 30);
     let pipeline = ["INCR {t}n", &long, "INCR {t}n", "EXISTS {t}union"];
     let words = |line: &str| request(&Vec::from_iter(line.split(' ').map(str::as_bytes)));
     client.send(&pipeline.map(words).concat());
@@ -58,19 +58,18 @@ fn a_command_with_too_much_work_writes_nothing_and_spares_its_neighbours() {
 
 #[test]
 fn a_higher_limit_lets_it_run() {
-    let refused_and_not =
-        ["", "requests: {steps_max: 100000000, timeout_ms: 20000}\n"].map(|more| {
-            let cluster = one(more);
-            let long = union_of_a_large_set(&mut connect_to(&cluster), 300);
-            connect_to(&cluster).ask(&long)
-        });
+    let refused_and_not = ["5000000", "20000000"].map(|steps_max| {
+        let cluster = one(&[("PEER_RING_REQUESTS_STEPS_MAX", steps_max)]);
+        let long = union_of_a_large_set(&mut connect_to(&cluster), 30);
+        connect_to(&cluster).ask(&long)
+    });
     assert!(refused_and_not[0].starts_with("-TOOLARGE"), "{refused_and_not:?}");
-    assert_eq!(refused_and_not[1], ":6");
+    assert_eq!(refused_and_not[1], ":10000");
 }
 
 #[test]
 fn a_costly_glob_is_refused_wherever_it_is_matched() {
-    let cluster = one("");
+    let cluster = one(&[]);
     let (mut client, name) = (connect_to(&cluster), "a".repeat(60_000));
     for line in ["SET @ v", "SADD set @", "HSET hash @ v", "ZADD sorted 1 @"] {
         assert!(!client.ask(&line.replace('@', &name)).starts_with('-'));
@@ -86,9 +85,11 @@ fn a_costly_glob_is_refused_wherever_it_is_matched() {
 
 #[test]
 fn large_replies_that_nobody_reads_stay_within_the_budget_and_small_requests_go_on() {
-    let cluster = one(
-        "fronts: {limits: {memory_bytes_max: 16MiB, request_bytes_max: 8MiB, value_bytes_max: 4MiB}}\n",
-    );
+    let cluster = one(&[
+        ("PEER_RING_FRONTS_LIMITS_MEMORY_BYTES_MAX", "16MiB"),
+        ("PEER_RING_FRONTS_LIMITS_REQUEST_BYTES_MAX", "8MiB"),
+        ("PEER_RING_FRONTS_LIMITS_VALUE_BYTES_MAX", "4MiB"),
+    ]);
     let mut client = connect_to(&cluster);
     assert_eq!(client.ask_bytes(&[b"SET", b"large", &vec![b'x'; 4 * MIB]]), "+OK");
     let mut deaf = Vec::from_iter((0..30).map(|_| connect_to(&cluster)));
@@ -97,7 +98,11 @@ fn large_replies_that_nobody_reads_stay_within_the_budget_and_small_requests_go_
     assert!(buffers(&cluster) <= 32 * MIB as u64);
     assert_eq!([client.ask("SET small v"), client.ask("GET small")], ["+OK", "v"]);
     let body = "x".repeat(100_000);
-    for path in ["/v1/kv/default/k/change?fn=append", "/v1/pubsub/topics/t", "/v1/limiter/keys/k"] {
+    for path in [
+        "/v1/kv/default/k/change?fn=append",
+        "/v1/pubsub/topics/t",
+        "/v1/queues/default/q/messages",
+    ] {
         assert_eq!(cluster.client(0).post(path, &body).unwrap().status, 429, "{path}");
     }
     drop(deaf);
@@ -107,7 +112,7 @@ fn large_replies_that_nobody_reads_stay_within_the_budget_and_small_requests_go_
 
 #[test]
 fn a_large_message_counts_once_and_reaches_every_subscriber_whole() {
-    let cluster = one("");
+    let cluster = one(&[]);
     let text = "ä\"\n€x".repeat(300_000);
     let mut subscribers = Vec::from_iter((0..10).map(|_| connect_to(&cluster)));
     subscribers.iter_mut().for_each(|it| drop(it.ask("SUBSCRIBE t")));
@@ -140,7 +145,8 @@ fn a_large_message_counts_once_and_reaches_every_subscriber_whole() {
 
 #[test]
 fn the_limiter_s_keys_leave_half_of_the_memory_to_the_store() {
-    let cluster = one("node: {threads: 1}\ndata: {memory_bytes_max: 2MiB}\n");
+    let cluster =
+        one(&[("PEER_RING_NODE_THREADS", "1"), ("PEER_RING_DATA_MEMORY_BYTES_MAX", "2MiB")]);
     let mut client = connect_to(&cluster);
     let mut hit = |at: usize| client.ask(&format!("CL.THROTTLE {at:01000} 9 1 9999"));
     let refused_at = (0..2_000).position(|at| hit(at).starts_with("-OOM")).unwrap();

@@ -11,6 +11,12 @@ use crate::glob::{self, COMPARISONS_A_STEP};
 /// Parsing a command, and making its reply.
 pub(crate) const COMMAND: u64 = 8;
 
+/// Carrying and parsing one word of a command.
+pub(crate) const WORD: u64 = 6;
+
+/// Merging a member into a union, an intersection or a difference.
+pub(crate) const MERGE: u64 = 12;
+
 /// Reading a record or a page of so many bytes.
 #[inline]
 pub(crate) fn read(bytes: usize) -> u64 {
@@ -26,7 +32,7 @@ pub(crate) fn write(bytes: usize) -> u64 {
 /// Going down a tree to a leaf of so many bytes, and searching or changing that.
 #[inline]
 pub(crate) fn descent(leaf_bytes: usize) -> u64 {
-    8 + leaf_bytes as u64 / (8 * BYTES_A_STEP)
+    16 + leaf_bytes as u64 / (8 * BYTES_A_STEP)
 }
 
 /// Walking over a page of so many bytes.
@@ -35,10 +41,10 @@ pub(crate) fn walk(page_bytes: usize) -> u64 {
     4 + page_bytes as u64 / BYTES_A_STEP
 }
 
-/// Taking so many entries and bytes out of a tree, to sort them, combine them or reply with them.
+/// Taking an entry of so many bytes out of a tree, to sort it or reply with it.
 #[inline]
-pub(crate) fn entries(count: u64, bytes: u64) -> u64 {
-    4 * count + bytes / BYTES_A_STEP
+pub(crate) fn entry(bytes: u64) -> u64 {
+    16 + bytes / BYTES_A_STEP
 }
 
 /// Matches a glob, and charges for it.

@@ -14,8 +14,8 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
 use peer_ring::security::Rights;
 use peer_ring_fronts::http::Stop;
-use serde::Deserialize;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, IgnoredAny, SeqAccess, Visitor};
+use serde::{Deserialize, Deserializer};
 use serde_json::{Value, json};
 
 use super::problem::Problem;
@@ -29,7 +29,9 @@ pub(super) const PREFIX: &str = "/v1/queues/";
 
 /// The longest wait of one request.
 const WAIT_MS_MAX: u64 = 60_000;
-/// The largest request. Its bodies may be escaped or in base64.
+/// The largest request that carries no messages.
+const OTHER_REQUEST_BYTES_MAX: u64 = 1 << 20;
+/// The largest other one. Its bodies may be escaped or in base64.
 const REQUEST_BYTES_MAX: u64 = 3 * BODY_BYTES_MAX as u64;
 
 /// A namespace and a queue.
@@ -38,6 +40,7 @@ type Names = Result<Path<(String, String)>, PathRejection>;
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Publish {
+    #[serde(deserialize_with = "batch")]
     messages: Vec<Outgoing>,
 }
 
@@ -69,6 +72,7 @@ struct Wanted {
 #[serde(deny_unknown_fields)]
 struct Settle {
     group: Option<String>,
+    #[serde(deserialize_with = "batch")]
     receipts: Vec<String>,
     delay_ms: Option<u64>,
     visibility_ms: Option<u64>,
@@ -90,6 +94,27 @@ struct Redrive {
     count: Option<u64>,
     #[serde(default)]
     discard: bool,
+}
+
+/// Reads a list up to the element that makes it too long. An element may take a hundred times the memory of its JSON.
+fn batch<'de, D: Deserializer<'de>, T: Deserialize<'de>>(list: D) -> Result<Vec<T>, D::Error> {
+    struct Batch<T>(Vec<T>);
+    impl<'de, T: Deserialize<'de>> Visitor<'de> for Batch<T> {
+        type Value = Vec<T>;
+
+        fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+            f.write_str("a sequence")
+        }
+
+        fn visit_seq<A: SeqAccess<'de>>(mut self, mut list: A) -> Result<Vec<T>, A::Error> {
+            while self.0.len() <= BATCH_MAX as usize {
+                let Some(element) = list.next_element()? else { return Ok(self.0) };
+                self.0.push(element);
+            }
+            IgnoredAny.visit_seq(list).map(|_| self.0)
+        }
+    }
+    list.deserialize_seq(Batch(Vec::new()))
 }
 
 pub(super) fn router() -> Router<Arc<Api>> {
@@ -299,9 +324,10 @@ impl Api {
         if parts.uri.query().is_some() {
             return Err(bad("this route takes JSON in the body, and no query"));
         }
+        let is_publish = parts.uri.path().ends_with("/messages");
+        let bytes_max = if is_publish { REQUEST_BYTES_MAX } else { OTHER_REQUEST_BYTES_MAX };
         let is_empty = body.is_end_stream().then_some(0);
-        let bytes =
-            self.body(declared_bytes(&parts.headers).or(is_empty), body, REQUEST_BYTES_MAX).await?;
+        let bytes = self.body(declared_bytes(&parts.headers).or(is_empty), body, bytes_max).await?;
         let read = serde_json::from_slice(if bytes.is_empty() { b"{}" } else { &bytes });
         read.map_err(|why| bad(format!("the body: {:.300}", why.to_string())))
     }

@@ -22,6 +22,9 @@ use crate::waiters::Waiter;
 /// of reach by then, and an attempt that fails may have taken an element.
 const PROBES_AFTER: Duration = Duration::from_millis(500);
 
+/// The most keys of a request. Each is a waiter's entry, a cast, and perhaps an attempt of its own.
+pub(super) const KEYS_MAX: usize = 10_000;
+
 /// A request between its attempts.
 pub(super) struct Attempts {
     pub row: &'static Row,

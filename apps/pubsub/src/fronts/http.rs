@@ -137,7 +137,12 @@ async fn watch(
         [(_, value)] => Ok(Some(value.clone())),
         _ => Err(Problem::bad(format!("{name}: it is given twice"))),
     };
-    let watch = match (one("key")?, one("prefix")?) {
+    let (key, prefix) = (one("key")?, one("prefix")?);
+    let keys = key.clone().or(prefix.clone()).unwrap_or_default();
+    by.require_on(Rights::READ, NAME, &keys)?;
+    by.require_on(Rights::READ, &name, &keys)?;
+    let namespace = find(&pubsub, &name)?;
+    let watch = match (key, prefix) {
         (Some(key), None) => Watch::key(key),
         (None, Some(prefix)) => Watch::prefix(prefix),
         _ => {
@@ -146,10 +151,6 @@ async fn watch(
             ));
         }
     };
-    let keys = watch.keys.key.clone();
-    by.require_on(Rights::READ, NAME, &keys)?;
-    by.require_on(Rights::READ, &name, &keys)?;
-    let namespace = find(&pubsub, &name)?;
     let mut watch = match one("values")?.as_deref() {
         None | Some(b"true") => watch.within(namespace),
         Some(b"false") => watch.within(namespace).without_values(),

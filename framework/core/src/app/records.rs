@@ -32,7 +32,7 @@ use crate::record::{Freshness, Record, RecordRef, Version};
 use crate::table::displaced::Displaced;
 use crate::table::{CacheMiss, HeldRecord, Table};
 use crate::watermarks::{Watermark, Watermarks};
-use crate::work::{SHORT_STEPS_MAX, Turn};
+use crate::work::{BYTES_A_STEP, SHORT_STEPS_MAX, Turn};
 
 /// What a command is allowed to do to records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -193,6 +193,11 @@ impl Records<'_> {
         self.effects.has_looked.set(true);
         self.select(key.as_ref());
         let cached = self.selected()?.cached();
+        let bytes = cached.and_then(|it| it.value).map_or(0, <[u8]>::len);
+        // So a full turn refuses the read before it copies the value.
+        if bytes as u64 > SHORT_STEPS_MAX * BYTES_A_STEP && self.grant == Grant::Read {
+            self.charge(SHORT_STEPS_MAX + 1);
+        }
         cached.or_else(|| self.abandon(vec![Bytes::copy_from_slice(&self.effects.scratch)]))
     }
 

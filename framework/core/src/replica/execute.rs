@@ -168,6 +168,7 @@ impl ReplicaStore {
         out: &mut Outbox<Out>,
     ) -> Result<Bytes, NotDone> {
         self.effects.clear();
+        self.effects.turn.go_on(now.tick);
         self.effects.is_hint = self.place.is_outsider();
         (self.effects.may_be_merged, self.effects.is_change) = (self.is_shelved, is_change);
         let marks = &if self.effects.is_hint { self.hints.marks } else { self.collector.heard() };
@@ -196,7 +197,7 @@ impl ReplicaStore {
             }
             reply
         }));
-        self.effects.turn.add(self.effects.steps.get());
+        self.effects.turn.add(now.tick, self.effects.steps.get());
         if let Some(miss) = self.effects.miss.get_mut().take() {
             return Err(self.abandon(app, miss));
         }
@@ -221,7 +222,7 @@ impl ReplicaStore {
         }
         // The other owners run a plain write anyway.
         if reply.len() >= LARGE_BYTES_MIN && (is_change || grant == Grant::Read) {
-            self.hold_reply(&mut reply)?;
+            self.hold_reply(now, &mut reply)?;
         }
         match self.effects {
             Effects { has_misread: true, .. } => Err(Refusal::UnreadableRecord.into()),
@@ -243,8 +244,10 @@ impl ReplicaStore {
 
     /// Takes the memory of a large reply from the node's buffers, until the reply has left the node.
     #[cold]
-    fn hold_reply(&self, reply: &mut Bytes) -> Result<(), Refusal> {
+    fn hold_reply(&self, now: Now, reply: &mut Bytes) -> Result<(), Refusal> {
         let bytes = reply.len();
+        let copying = bytes as u64 / work::BYTES_A_STEP;
+        self.effects.turn.add(now.tick, copying.saturating_sub(self.effects.steps.get()));
         self.apps.buffers().hold(reply, bytes, Claim::Result).map_err(|NoRoom| Refusal::Overloaded)
     }
 

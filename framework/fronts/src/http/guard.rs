@@ -230,7 +230,7 @@ impl Requester {
 
     /// Writes to the audit log that the user is about to do `what`.
     pub fn audit(&self, what: impl fmt::Display) {
-        audit::ordered(self.from, self.login.user.name(), &what.to_string());
+        audit::accessed(self.from, self.login.user.name(), &what.to_string());
     }
 
     /// Whether the user has `rights` in `namespace`.

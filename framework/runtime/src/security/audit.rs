@@ -1,6 +1,6 @@
 //! The audit log: who has logged in, who was refused, and who gave which order.
 //!
-//! The lines go to the node's log, under the target `audit`. Orders are always logged. The others are
+//! The lines go to the node's log, under the target `audit`. Orders and accesses are always logged. The others are
 //! limited, because a client can cause any number of them.
 
 use std::fmt::Display;
@@ -31,6 +31,11 @@ pub fn refused(from: SocketAddr, user: Option<&str>, request: &str, why: impl Di
 /// Logs an order before it is carried out.
 pub fn ordered(from: SocketAddr, user: &str, request: &str) {
     tracing::info!(target: "audit", %from, user, request = ?cut(request), "ordered");
+}
+
+/// Logs that a user is about to copy or destroy much data at once.
+pub fn accessed(from: SocketAddr, user: &str, request: &str) {
+    tracing::info!(target: "audit", %from, user, request = ?cut(request), "accessed");
 }
 
 /// Logs that a client has given a user's password.

@@ -198,6 +198,11 @@ impl<'s> Tree<'s> {
         Ok(first)
     }
 
+    /// Counts [work](crate::steps) that a command does with its entries.
+    pub fn charge(&self, steps: u64) {
+        self.pages.reader.source.charge(steps);
+    }
+
     /// Whether `text` matches a client's glob.
     pub fn matches(&self, pattern: &[u8], text: &[u8]) -> bool {
         self.pages.reader.source.matches(pattern, text)
@@ -222,15 +227,14 @@ impl<'s> Tree<'s> {
     /// The entries of those of these ranks that exist.
     pub fn entries(&mut self, ranks: Range<u64>) -> Result<Vec<Entry>> {
         let (bytes_max, mut bytes) = (self.pages.reader.source.read_bytes_max(), 0);
-        let mut entries = Vec::new();
+        let (mut entries, source) = (Vec::new(), self.pages.reader.source);
         self.walk(ranks, false, |key, value| {
+            source.charge(steps::entry(size(key, value)));
             bytes += size(key, value);
             entries.push((key.to_vec(), value.to_vec()));
             if bytes > bytes_max { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         })?;
-        self.check_read(bytes)?;
-        self.pages.reader.source.charge(steps::entries(entries.len() as u64, bytes));
-        Ok(entries)
+        self.check_read(bytes).map(|()| entries)
     }
 
     /// Visits the entries of those of these ranks that exist, until told to stop.

@@ -80,7 +80,11 @@ fn first_bit(keys: &mut Keyspace<'_, '_>, words: &[Bytes]) -> Result<Value, Comm
     };
     let start = index(from.unwrap_or(0)) * unit;
     let end = (index(to.unwrap_or(-1)) + 1).min(length) * unit;
-    let first = (start / 8..end.div_ceil(8)).find_map(|at| {
+    // After the first byte, whole blocks without the bit are skipped.
+    let (without, rest) = ([if is_set { 0 } else { 0xff }; 32], bytes.get(start / 8 + 1..));
+    let blocks = rest.unwrap_or_default().as_chunks().0.iter().take_while(|it| **it == without);
+    let (skipped, mut all) = (blocks.count() * without.len(), start / 8..end.div_ceil(8));
+    let first = all.next().into_iter().chain(all.skip(skipped)).find_map(|at| {
         let before = if at == start / 8 { start % 8 } else { 0 };
         let wanted = (if is_set { bytes[at] } else { !bytes[at] }) & (0xff >> before);
         (wanted != 0).then(|| at * 8 + wanted.leading_zeros() as usize)

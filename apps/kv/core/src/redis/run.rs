@@ -126,7 +126,8 @@ impl<'a, 'r> Runner<'_, 'a, 'r> {
 
     /// Runs one command, whose reply may have `room` bytes.
     pub fn run(&mut self, op: Op, room: usize) -> Result<Value, CommandError> {
-        self.keys.records.charge(steps::COMMAND);
+        let words = if let Op::Collection(words) = &op { words.words.len() as u64 } else { 0 };
+        self.keys.records.charge(steps::COMMAND + words * steps::WORD);
         let too_large = CommandError::ReplyTooLarge(2 * u64::from(self.keys.sizes.value_bytes_max));
         if let Op::Values(keys) | Op::Count(keys) | Op::Delete(keys) = &op {
             self.keys.prefetch(keys);

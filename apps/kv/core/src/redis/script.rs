@@ -274,23 +274,25 @@ impl Engine {
                     Err(Failed::Limit(reply)) => return Err(self.budget.stop(reply)),
                 };
                 self.budget.spend(reply.bytes() as u64 / BYTES_A_STEP)?;
-                self.budget.guard(values::to_lua(lua, reply))
+                self.budget.guard(values::to_lua(lua, &self.budget, reply))
             };
             let words = call.keys.iter().chain(&call.arguments);
             let bytes = words.map(|it| it.len() + WORD_BYTES_MAX).sum();
             let (keys, arguments, command) = self.between_scripts(bytes, || {
-                let list = |words| values::list(&self.lua, words);
+                let list = |words| values::list(&self.lua, &self.budget, words);
                 Ok((list(&call.keys)?, list(&call.arguments)?, scope.create_function_mut(command)?))
             })?;
             self.run.call((script, keys, arguments, command, seed))
         })?;
         match (is_done, result) {
-            (true, result) => self.between_scripts(0, || values::from_lua(&result, room)),
+            (true, result) => {
+                self.between_scripts(0, || values::from_lua(&result, &self.budget, room))
+            }
             (false, mlua::Value::Error(cause)) => Err(*cause),
             (false, mlua::Value::String(text)) if text == "not enough memory" => {
                 Err(mlua::Error::MemoryError(String::new()))
             }
-            (false, thrown) => Ok(match values::from_lua(&thrown, room)? {
+            (false, thrown) => Ok(match values::from_lua(&thrown, &self.budget, room)? {
                 Value::Error(text) => Value::Error(text),
                 Value::Bulk(text) => {
                     let (text, name) = (String::from_utf8_lossy(&text), digest(&call.source));

@@ -29,6 +29,8 @@ pub enum RequestRefusal {
     TransactionTooLarge { bytes_max: u32 },
     #[error("a connection watches at most {keys_max} keys")]
     TooManyWatched { keys_max: usize },
+    #[error("a command waits for at most {keys_max} keys, or tries so many in turn")]
+    TooManyTried { keys_max: usize },
     #[error("a watched key is in another database than the transaction")]
     WatchedElsewhere,
     #[error("Transaction discarded because of previous errors.")]
@@ -63,6 +65,7 @@ impl RequestRefusal {
             Self::Rejected(Rejection::LongKey | Rejection::LargeValue)
             | Self::ReplyTooLarge { .. }
             | Self::TransactionTooLarge { .. }
+            | Self::TooManyTried { .. }
             | Self::TooManyWatched { .. } => "TOOLARGE",
             Self::TransactionAborted | Self::ExecArity => "EXECABORT",
             Self::WatchedElsewhere => "CROSSSLOT",

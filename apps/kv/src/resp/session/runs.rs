@@ -24,7 +24,7 @@ use crate::app::{Action, Publishing, Reply};
 use crate::redis::row::{Handler, Row};
 use crate::redis::{KeyOp, Op, Program, SetOp, Value, Words, position};
 use crate::rejection::Rejection;
-use crate::resp::attempts::Attempts;
+use crate::resp::attempts::{Attempts, KEYS_MAX};
 
 /// The most commands in a run, and the most bytes of their requests.
 const COMMANDS_MAX: usize = 64;
@@ -271,6 +271,9 @@ impl<N: SessionNode> Session<N> {
         row.check_limits(request, &self.state.front.limits)?;
         let (words, terms) = (Words::new(row, request.all(0..request.count())), self.terms());
         Ok(match Attempts::of(row, &words, self.asking.database(), &terms) {
+            Some(_) if words.keys().count() > KEYS_MAX => {
+                return Err(RequestRefusal::TooManyTried { keys_max: KEYS_MAX }.into());
+            }
             Some(attempts) => Plan::Attempts(attempts),
             None => Plan::Change(terms.program(
                 position(words.keys())?,

@@ -144,7 +144,11 @@ impl World {
                 NextAction::Perform(Work::Info(_)) => self.session.write_info("# Server"),
                 NextAction::Perform(Work::OnLevel(..)) => unreachable!("the namespace is plain"),
                 NextAction::Block(_) => unreachable!("no line blocks"),
-                NextAction::Perform(Work::LogIn { .. }) => unreachable!("no line logs in"),
+                NextAction::Perform(Work::LogIn(row, request)) => {
+                    let answered =
+                        futures::FutureExt::now_or_never(self.session.log_in(row, &request));
+                    answered.expect("without users, no login waits");
+                }
                 NextAction::Module(..) | NextAction::Perform(Work::Track(_)) => {
                     unreachable!("no line is for a module")
                 }

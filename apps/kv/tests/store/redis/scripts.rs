@@ -92,7 +92,7 @@ fn a_script_that_goes_too_far_gets_an_error_and_the_node_serves_on() {
         ("while true do redis.pcall('PING') end", steps),
         ("return ('a'):rep(10000):find('.-.-.-.-.-x')", "may take too long"),
         ("return ('a'):rep(40):match(('a?'):rep(40) .. ('a'):rep(40))", "may take too long"),
-        ("return ('a'):rep(10000):find('^a*a*a*a*$')", "may take too long"),
+        ("return ('a'):rep(10000):find('^a*a*a*a*b')", "may take too long"),
         ("while true do (' '):rep(2000):find('%s*x') end", steps),
         ("table.insert({}, -2 ^ 31, 1)", "out of bounds"),
         ("return ('x'):rep(2 ^ 30)", "stopped"),

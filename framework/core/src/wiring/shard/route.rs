@@ -37,7 +37,6 @@ impl Shard {
             }
         }
         self.coordinator.end_turn();
-        self.turn.end();
         self.persistence.watch_loads(now, self.coordinator.settings().hedge_after_max);
     }
 

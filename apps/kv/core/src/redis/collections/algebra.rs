@@ -225,6 +225,7 @@ impl<'s> Call<'s> {
                 }
                 bytes += key.len() as u64;
                 input.set.check_read(bytes)?;
+                input.set.charge(crate::steps::MERGE);
                 result.entry(member).and_modify(|sum| *sum = join(*sum, score)).or_insert(score);
             }
         }

@@ -21,7 +21,7 @@ fn the_memory_limit_holds_for_arguments_that_could_reach_it() {
 #[test]
 fn a_script_gets_its_arguments_whether_they_are_text_or_not() {
     let (lua, words) = (Lua::new(), [&b"a\0b"[..], b"\xff\0", b""].map(Bytes::from_static));
-    let list = values::list(&lua, &words).unwrap();
+    let list = values::list(&lua, &Budget::default(), &words).unwrap();
     let got = list.sequence_values::<mlua::LuaString>().map(|it| it.unwrap().as_bytes().to_vec());
     assert_eq!(Vec::from_iter(got), words);
 }
