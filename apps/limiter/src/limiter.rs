@@ -291,10 +291,6 @@ impl Limiter {
     /// # Errors
     /// The owners did not decide.
     pub async fn reset(&self, target: &Target) -> Result<Decision, Failure> {
-        // Otherwise the next hit would find the window empty, and copy that use.
-        if let Some(other) = crossing::at_other_form(&target.budget, &target.limit, Action::Reset) {
-            self.run(target, other).await?;
-        }
         self.amend(target, Action::Reset).await
     }
 
@@ -325,7 +321,15 @@ impl Limiter {
         if let Some(errand) = errand {
             self.ask(target, errand.action).await?;
         }
-        let answer = self.ask(target, action).await?;
+        // Otherwise a hit that finds the window empty would copy the use that is taken back here.
+        let answer = match crossing::at_other_form(&target.budget, &target.limit, action.clone()) {
+            Some(other) => {
+                self.run(target, other).await?;
+                self.ask(target, action).await?;
+                self.ask(target, Action::Peek { cost: 0 }).await?
+            }
+            None => self.ask(target, action).await?,
+        };
         self.0.holders(&target.budget).get_mut(&target.budget).map(Holder::close);
         Ok(answer.decision)
     }

@@ -434,6 +434,8 @@ fn a_sliding_window_keeps_its_use_when_its_limit_crosses_that_of_the_log() {
     for _ in 0..2 {
         assert_eq!(json(client.get(&path("peeked", 200, 1)))["remaining"], 110);
     }
+    client.post(&path("refunded", 100, 60), "");
+    assert_eq!(json(client.patch(&path("refunded", 200, 20), ""))["remaining"], 160);
     client.delete(path("up", 200, 0).trim_end_matches("&cost=0"));
     assert_eq!(json(client.post(&path("up", 200, 1), ""))["remaining"], 199);
 }

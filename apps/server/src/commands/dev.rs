@@ -251,13 +251,14 @@ impl DevArgs {
     /// Formats the nodes' listen addresses.
     fn shown(configs: &[&NodeConfig]) -> String {
         let resp = configs.iter().find_map(|it| it.listen.resp).map_or("", |_| "REDIS");
-        let heading = ["NODE", resp, "HTTP", "PEERS"].map(|name| (name, Alignment::Left));
+        let grpc = configs.iter().find_map(|it| it.listen.grpc).map_or("", |_| "GRPC");
+        let heading = ["NODE", resp, "HTTP", "PEERS", grpc].map(|name| (name, Alignment::Left));
         let mut table = TextTable::new(heading);
         let show = |address: Option<SocketAddr>| address.map(|a| a.to_string()).unwrap_or_default();
         for NodeConfig { node, listen, .. } in configs {
             let name = node.name.clone().unwrap_or_default();
             let peers = listen.peers.to_string();
-            table.row([name, show(listen.resp), show(listen.http), peers]);
+            table.row([name, show(listen.resp), show(listen.http), peers, show(listen.grpc)]);
         }
         table.to_string()
     }
