@@ -77,7 +77,7 @@ impl Turn {
     pub fn review(&self, steps: u64) {
         match self.steps_max() {
             steps_max if steps <= steps_max => {}
-            _ if self.is_full() => resume_unwind(Box::new(TurnIsFull)),
+            _ if self.is_full() => give_way(),
             steps_max => resume_unwind(Box::new(TooMuchWork { steps_max })),
         }
     }
@@ -90,7 +90,12 @@ pub struct TooMuchWork {
     pub steps_max: u64,
 }
 
-struct TurnIsFull;
+struct GivesWay;
+
+/// Unwinds a command that may succeed later. It fails as overloaded.
+pub(crate) fn give_way() -> ! {
+    resume_unwind(Box::new(GivesWay))
+}
 
 impl TooMuchWork {
     /// Does `work`, so that the app can answer with an error of its own. Otherwise the command fails as overloaded.
@@ -105,7 +110,7 @@ impl TooMuchWork {
 
 /// Whether a handler was unwound for its work, and has not panicked.
 pub(crate) fn is_cause(of_unwinding: &(dyn Any + Send)) -> bool {
-    of_unwinding.is::<TooMuchWork>() || of_unwinding.is::<TurnIsFull>()
+    of_unwinding.is::<TooMuchWork>() || of_unwinding.is::<GivesWay>()
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ use peer_ring_testkit::redis::inline::connect;
 use peer_ring_testkit::redis::{Redis, request};
 use peer_ring_testkit::{PATIENCE, until};
 
+use crate::backup::Backup;
 use crate::harness::growing::Growing;
 
 const MIB: usize = 1 << 20;
@@ -49,7 +50,8 @@ fn a_command_with_too_much_work_writes_nothing_and_spares_its_neighbours() {
         ["MULTI", "INCR {t}n", &long].map(|it| client.ask(it)),
         ["+OK", "+QUEUED", "+QUEUED"]
     );
-    assert!(client.ask("EXEC").starts_with("-TOOLARGE"));
+    let aborted = client.ask("EXEC");
+    assert!(aborted.starts_with("-EXECABORT") && aborted.contains("5000000 steps"), "{aborted}");
     let script =
         "redis.call('INCR', KEYS[1]) while true do redis.pcall('SMEMBERS', '{t}large') end";
     assert!(client.ask_bytes(&["EVAL", script, "1", "{t}n"].map(str::as_bytes)).starts_with('-'));
@@ -65,6 +67,26 @@ fn a_higher_limit_lets_it_run() {
     });
     assert!(refused_and_not[0].starts_with("-TOOLARGE"), "{refused_and_not:?}");
     assert_eq!(refused_and_not[1], ":10000");
+}
+
+#[test]
+fn a_restore_is_not_bound_by_it() {
+    let (cluster, backup) = (one(&[]), Backup::new());
+    let (mut http, queue) = (cluster.client(0), "/v1/queues/default/q");
+    let groups = Vec::from_iter((0..16).map(|it| format!("g{it}")));
+    assert_eq!(
+        http.put(queue, &serde_json::json!({ "groups": groups }).to_string()).unwrap().status,
+        200
+    );
+    for batch in 0..12 {
+        let message = |at| serde_json::json!({ "body": "x".repeat(100), "key": format!("{at:018}{batch:018}") });
+        let body = serde_json::json!({ "messages": Vec::from_iter((0..256).map(message)) });
+        assert_eq!(http.post(&format!("{queue}/messages"), &body.to_string()).unwrap().status, 200);
+    }
+    backup.expect("backup", cluster.http(0), 0, "");
+    assert_eq!(http.delete(queue).unwrap().status, 204);
+    backup.expect("restore", cluster.http(0), 0, "");
+    assert_eq!(cluster.client(0).get(queue).unwrap().json()["messages"], 12 * 256);
 }
 
 #[test]

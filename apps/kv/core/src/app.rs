@@ -293,7 +293,11 @@ impl App for Kv {
                 let mut keys = Keyspace::new(records, namespace, program.sizes, log);
                 program.run(&mut keys).into()
             }
-            Action::Collection(call) => call.run(records, namespace, log).into(),
+            Action::Collection(call) => {
+                // Chunks, batches of queues and sweeps have fixed sizes.
+                records.waive_steps();
+                call.run(records, namespace, log).into()
+            }
         }
     }
 

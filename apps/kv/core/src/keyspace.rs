@@ -52,6 +52,13 @@ impl<'a, 'r> Keyspace<'a, 'r> {
         found
     }
 
+    /// Whether [`Keyspace::get`] would find a value. It copies none.
+    pub fn has(&mut self, key: &[u8]) -> bool {
+        self.records.charge(steps::read(key.len()));
+        let stored = self.record_key(key);
+        self.records.get(stored).is_some_and(|it| it.len() >= long_key::extra_bytes(key.len()))
+    }
+
     /// The freshness of the record of `key`, be it a tombstone, and whether it has a live value.
     pub fn freshness(&mut self, key: &[u8]) -> Option<(Freshness, bool)> {
         let wall = self.records.wall();

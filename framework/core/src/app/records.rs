@@ -22,6 +22,7 @@ use serde::de::DeserializeOwned;
 use crate::actor::Wall;
 use crate::app::seen;
 use crate::backup::{era_key, gate_key};
+use crate::buffers::{Budget, Claim};
 use crate::codec::{Undecodable, decode, encode};
 use crate::entry::Entry;
 use crate::hlc::Stamp;
@@ -32,7 +33,10 @@ use crate::record::{Freshness, Record, RecordRef, Version};
 use crate::table::displaced::Displaced;
 use crate::table::{CacheMiss, HeldRecord, Table};
 use crate::watermarks::{Watermark, Watermarks};
-use crate::work::{BYTES_A_STEP, SHORT_STEPS_MAX, Turn};
+use crate::work::{self, SHORT_STEPS_MAX, Turn};
+
+/// A read of a larger value is a long command.
+const LARGE_READ_BYTES_MIN: usize = 4 << 20;
 
 /// What a command is allowed to do to records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,7 +100,9 @@ pub struct Effects {
     pub(crate) miss: RefCell<Option<CacheMiss>>,
     /// See [`Records::charge`].
     pub(crate) steps: Cell<u64>,
+    is_waived: bool,
     pub(crate) turn: Arc<Turn>,
+    pub(crate) buffers: Arc<Budget>,
     scratch: Vec<u8>,
 }
 
@@ -120,6 +126,7 @@ impl Effects {
         self.is_early = false;
         self.uses_reserve = false;
         self.steps.set(0);
+        self.is_waived = false;
     }
 
     /// Removes and returns the read set.
@@ -194,9 +201,8 @@ impl Records<'_> {
         self.select(key.as_ref());
         let cached = self.selected()?.cached();
         let bytes = cached.and_then(|it| it.value).map_or(0, <[u8]>::len);
-        // So a full turn refuses the read before it copies the value.
-        if bytes as u64 > SHORT_STEPS_MAX * BYTES_A_STEP && self.grant == Grant::Read {
-            self.charge(SHORT_STEPS_MAX + 1);
+        if bytes > LARGE_READ_BYTES_MIN && self.grant == Grant::Read {
+            self.admit_large_read(bytes);
         }
         cached.or_else(|| self.abandon(vec![Bytes::copy_from_slice(&self.effects.scratch)]))
     }
@@ -247,9 +253,24 @@ impl Records<'_> {
     #[inline]
     pub fn charge(&self, steps: u64) {
         self.effects.steps.update(|before| before.saturating_add(steps));
-        if self.effects.steps.get() > SHORT_STEPS_MAX {
+        if self.effects.steps.get() > SHORT_STEPS_MAX && !self.effects.is_waived {
             self.effects.turn.review(self.effects.steps.get());
         }
+    }
+
+    /// Lifts the limit on [work](crate::work), for a command that bounds its own and that its sender cannot split.
+    #[doc(hidden)]
+    pub fn waive_steps(&mut self) {
+        self.effects.is_waived = true;
+    }
+
+    /// Unwinds a read before it copies a value, if its turn is full or its reply would find no room.
+    #[cold]
+    fn admit_large_read(&self, bytes: usize) {
+        if self.effects.buffers.share().resize(bytes, Claim::Result).is_err() {
+            work::give_way();
+        }
+        self.charge(SHORT_STEPS_MAX + 1);
     }
 
     /// The steps so far and their limit, for an interpreter that counts its own.

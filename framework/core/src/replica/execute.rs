@@ -145,9 +145,10 @@ impl ReplicaStore {
         Version { stamp: version.stamp.max(self.collector.heard().fence.stamp), ..version }
     }
 
-    /// Lets its commands count towards `turn`.
+    /// Lets its commands count towards `turn`, and see the node's buffers.
     pub(crate) fn work_in(&mut self, turn: &Arc<Turn>) {
         self.effects.turn = Arc::clone(turn);
+        self.effects.buffers = Arc::clone(self.apps.buffers());
     }
 
     /// Runs a command, and leaves its writes in the effects. One that fails leaves none, since they may be large.

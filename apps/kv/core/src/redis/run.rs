@@ -126,8 +126,15 @@ impl<'a, 'r> Runner<'_, 'a, 'r> {
 
     /// Runs one command, whose reply may have `room` bytes.
     pub fn run(&mut self, op: Op, room: usize) -> Result<Value, CommandError> {
-        let words = if let Op::Collection(words) = &op { words.words.len() as u64 } else { 0 };
-        self.keys.records.charge(steps::COMMAND + words * steps::WORD);
+        if matches!(op, Op::Load(_) | Op::Inspect(_) | Op::SetTimers(_)) {
+            self.keys.records.waive_steps();
+        }
+        let words = match &op {
+            Op::Collection(words) => words.words.len(),
+            Op::SetAll { pairs, .. } => 2 * pairs.len(),
+            _ => 0,
+        };
+        self.keys.records.charge(steps::COMMAND + words as u64 * steps::WORD);
         let too_large = CommandError::ReplyTooLarge(2 * u64::from(self.keys.sizes.value_bytes_max));
         if let Op::Values(keys) | Op::Count(keys) | Op::Delete(keys) = &op {
             self.keys.prefetch(keys);
@@ -319,7 +326,7 @@ impl<'a, 'r> Runner<'_, 'a, 'r> {
     }
 
     fn exists(&mut self, key: &[u8]) -> bool {
-        self.keys.get(key).is_some()
+        self.keys.has(key)
     }
 
     fn take(&mut self, key: &[u8]) -> Result<Option<Found>, CommandError> {

@@ -353,10 +353,17 @@ pub(super) fn first_of(ranks: Range<u64>, count: u64) -> Range<u64> {
 
 /// The entries of these ranks, each with its id and as a reply.
 pub(super) fn entries(stream: &mut Collection<'_>, ranks: Range<u64>) -> Result<Vec<(Id, Value)>> {
+    let all = stream.entries(ranks)?;
     let one = |(key, fields): (Vec<u8>, Vec<u8>)| {
-        Ok((Id::in_key(&key), shown(Id::in_key(&key), Some(fields))?))
+        let entry = shown(Id::in_key(&key), Some(fields))?;
+        if let Value::Array(parts) = &entry
+            && let Some(Value::Array(words)) = parts.last()
+        {
+            stream.charge(words.len() as u64 * crate::steps::WORD);
+        }
+        Ok((Id::in_key(&key), entry))
     };
-    stream.entries(ranks)?.into_iter().map(one).collect()
+    all.into_iter().map(one).collect()
 }
 
 /// An entry as a reply. One that was deleted has no fields.
