@@ -78,9 +78,12 @@ async fn every_field_and_unit_means_the_same_to_both() {
         path
     };
     assert_eq!(ask(path(6, false), 1).await.limit_remaining, 3);
-    assert_eq!(ask(path(0, false), 1).await.limit_remaining, 3);
     assert_eq!(ask(path(6, false), 1).await.code(), Code::OverLimit);
     assert_eq!(ask(path(2, true), 1).await.limit_remaining, 5);
+    // After a cost of 0, refused costs count too.
+    assert_eq!(ask(path(0, false), 1).await.limit_remaining, 5);
+    assert_eq!(ask(path(6, false), 1).await.code(), Code::OverLimit);
+    assert_eq!(ask(path(2, true), 1).await.limit_remaining, 1);
 
     for unit in (1..100).filter_map(|unit| RateLimitUnit::try_from(unit).ok()) {
         for multiplier in [None, Some(with(|it: &mut UInt32Value| it.value = 3))] {
