@@ -1,7 +1,6 @@
 //! How long a command may hold its thread.
 //!
-//! Work is counted in **steps**, so a node that is paused or starved refuses nothing. A step stands for about 40 ns, so that a command
-//! which a hedge repeats still ends within half a second.
+//! Work is counted in **steps**, so a node that is paused or starved refuses nothing. A step takes 40 to 100 ns.
 //! What reads, writes or matches for a command [charges](crate::app::Records::charge) it. A command that has too many
 //! steps is unwound at that place, so its code needs no checks of its own.
 //!

@@ -81,7 +81,8 @@ fn first_bit(keys: &mut Keyspace<'_, '_>, words: &[Bytes]) -> Result<Value, Comm
     let start = index(from.unwrap_or(0)) * unit;
     let end = (index(to.unwrap_or(-1)) + 1).min(length) * unit;
     // After the first byte, whole blocks without the bit are skipped.
-    let (without, rest) = ([if is_set { 0 } else { 0xff }; 32], bytes.get(start / 8 + 1..));
+    let (without, rest) =
+        ([if is_set { 0 } else { 0xff }; 32], bytes.get(start / 8 + 1..end.div_ceil(8)));
     let blocks = rest.unwrap_or_default().as_chunks().0.iter().take_while(|it| **it == without);
     let (skipped, mut all) = (blocks.count() * without.len(), start / 8..end.div_ceil(8));
     let first = all.next().into_iter().chain(all.skip(skipped)).find_map(|at| {
