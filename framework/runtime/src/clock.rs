@@ -83,7 +83,7 @@ impl NodeClock {
     /// Reads both clocks.
     #[must_use]
     pub fn now(&self) -> Now {
-        let tick = self.tick_at(tokio::time::Instant::now());
+        let tick = self.tick();
         let wall = match self.wall {
             WallClock::System => wall(),
             WallClock::Set(clock) => clock.wall(),
@@ -94,9 +94,15 @@ impl NodeClock {
 
     /// Advances a recent reading by the monotonic clock alone, which costs half as much.
     pub(crate) fn now_after(&self, recent: Now) -> Now {
-        let tick = self.tick_at(tokio::time::Instant::now());
+        let tick = self.tick();
         let passed_ms = tick.0.saturating_sub(recent.tick.0) / 1_000_000;
         Now { tick, wall: Wall(recent.wall.0.saturating_add(passed_ms)) }
+    }
+
+    /// Reads the monotonic clock.
+    #[inline]
+    pub(crate) fn tick(&self) -> Instant {
+        self.tick_at(tokio::time::Instant::now())
     }
 
     /// What the monotonic clock shows at `at`.

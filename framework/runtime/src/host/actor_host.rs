@@ -17,7 +17,7 @@ mod turns;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::time::Duration;
 
-use actix::fut::WrapFuture;
+use actix::fut::{ActorFutureExt, WrapFuture};
 use actix::{ActorContext, AsyncContext, Context};
 use peer_ring_core::actor::{Actor, Instant, Now, Outbox};
 use peer_ring_core::panic::text_of;
@@ -33,6 +33,9 @@ use turns::Turns;
 /// How long an actor may work for its mailbox, or for its feeds, before it yields. Client connections run on the same
 /// thread, and inputs that never end would keep them from sending the actor's output.
 const WORK_MAX: Duration = Duration::from_millis(5);
+
+/// After work that has held the thread for so long, all who have waited for it go first. A hedge may bring the same work again.
+const HELD_MAX: Duration = Duration::from_millis(50);
 
 /// Performs an actor's orders and passes external calls to the actor.
 pub trait NodePort<A: Actor>: Sized + 'static {
@@ -143,11 +146,20 @@ where
     fn take_mail(&mut self, ctx: &mut Context<Self>, take: impl FnOnce(&mut Self, Now)) {
         let Turn { began, latest: now } = self.continue_turn();
         self.guarded(ctx, |host| take(host, now));
-        if now.tick.since(began) >= WORK_MAX {
-            // Otherwise they are read only when the mailbox is empty.
-            self.read_feeds(ctx);
-            self.pause(ctx);
+        if self.has_held_thread(now.tick) {
+            self.end_turn(ctx);
+            ctx.wait(rest().into_actor(self).map(|(), host, ctx| host.turn_to_feeds(ctx)));
+        } else if now.tick.since(began) >= WORK_MAX {
+            self.turn_to_feeds(ctx);
         }
+    }
+
+    /// Otherwise they are read only when the mailbox is empty.
+    fn turn_to_feeds(&mut self, ctx: &mut Context<Self>) {
+        let began = self.clock.tick();
+        self.read_feeds(ctx);
+        self.pause(ctx);
+        self.rest_if_held(ctx, began);
     }
 
     /// Takes the inputs of the feeds that were woken. Returns `false` if time ran out before they did.
@@ -157,7 +169,9 @@ where
             let (now, mut fed) = (self.continue_turn().latest, std::mem::take(&mut self.fed));
             self.guarded(ctx, |host| fed.drain(..).for_each(|input| host.step(now, input)));
             self.fed = fed;
-            if now.tick.since(*began.get_or_insert(now.tick)) >= WORK_MAX {
+            if now.tick.since(*began.get_or_insert(now.tick)) >= WORK_MAX
+                || self.has_held_thread(now.tick)
+            {
                 return false;
             }
         }
@@ -175,6 +189,18 @@ where
     fn pause(&mut self, ctx: &mut Context<Self>) {
         self.end_turn(ctx);
         ctx.wait(tokio::task::yield_now().into_actor(self));
+    }
+
+    #[inline]
+    fn has_held_thread(&self, since: Instant) -> bool {
+        self.clock.tick().since(since) >= HELD_MAX
+    }
+
+    #[inline]
+    fn rest_if_held(&mut self, ctx: &mut Context<Self>, since: Instant) {
+        if self.has_held_thread(since) {
+            ctx.wait(rest().into_actor(self));
+        }
     }
 
     fn end_turn(&mut self, ctx: &mut Context<Self>) {
@@ -269,6 +295,13 @@ where
             ctx.terminate();
         }
     }
+}
+
+/// Ends after the tasks whose sockets are ready have run. A yield alone would end with the host's next wake-up.
+async fn rest() {
+    // The runtime fires a timer only after it has polled the sockets.
+    tokio::time::sleep(Duration::ZERO).await;
+    tokio::task::yield_now().await;
 }
 
 fn earlier(one: Option<Instant>, other: Option<Instant>) -> Option<Instant> {

@@ -149,6 +149,39 @@ async fn a_full_mailbox_does_not_starve_a_feed() {
     assert!(sender.is_closed(), "the feed was read to its end");
 }
 
+/// How many inputs a host has taken until another task reads from a socket that was written as the host began.
+async fn inputs_before_a_read(give: impl FnOnce(&Addr<ActorHost<Gatherer, ()>>)) -> usize {
+    let (mut writer, reader) = std::os::unix::net::UnixStream::pair().unwrap();
+    reader.set_nonblocking(true).unwrap();
+    let (reader, (host, turns)) = (tokio::net::UnixStream::from_std(reader).unwrap(), start());
+    let seen = actix_rt::spawn(async move {
+        reader.readable().await.unwrap();
+        turns.borrow().iter().sum()
+    });
+    give(&host);
+    std::io::Write::write_all(&mut writer, b"!").unwrap();
+    seen.await.unwrap()
+}
+
+#[actix_rt::test]
+async fn a_ready_socket_goes_before_a_second_long_input() {
+    let feed = || Attach(Box::new(Items(stream::iter([HELD_MAX; 3]))));
+    let mail = || Inputs(vec![HELD_MAX]);
+    assert_eq!(inputs_before_a_read(|host| host.do_send(feed())).await, 1);
+    assert_eq!(inputs_before_a_read(|host| (0..3).for_each(|_| host.do_send(mail()))).await, 1);
+}
+
+#[actix_rt::test]
+async fn long_inputs_in_the_mailbox_do_not_starve_a_feed() {
+    let ((host, turns), (sender, items)) = (start(), mpsc::unbounded());
+    host.do_send(Attach(Box::new(Items(items.take(0)))));
+    (0..5).for_each(|_| host.do_send(Inputs(vec![HELD_MAX])));
+    while !sender.is_closed() {
+        tokio::task::yield_now().await;
+    }
+    assert!(turns.borrow().iter().sum::<usize>() < 5);
+}
+
 #[actix_rt::test]
 async fn a_feed_that_panics_ends_alone() {
     let (host, turns) = start();

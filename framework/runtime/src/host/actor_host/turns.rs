@@ -35,10 +35,15 @@ impl<A: Actor + 'static, P: NodePort<A>> ActorFuture<ActorHost<A, P>> for Turns 
         task: &mut task::Context<'_>,
     ) -> Poll<()> {
         host.feeds.wake_with(task.waker());
-        if !host.read_feeds(ctx) {
-            host.pause(ctx);
+        let has_read_all = host.read_feeds(ctx);
+        if let Some(turn) = host.turn {
+            if has_read_all {
+                host.end_turn(ctx)
+            } else {
+                host.pause(ctx)
+            }
+            host.rest_if_held(ctx, turn.latest.tick);
         }
-        host.end_turn(ctx);
         // An actor that has panicked is not woken.
         while let Some(at) = host.timer.filter(|_| ctx.state().alive()) {
             if self.armed.replace(at) != Some(at) {
@@ -51,6 +56,7 @@ impl<A: Actor + 'static, P: NodePort<A>> ActorFuture<ActorHost<A, P>> for Turns 
             (host.timer, self.armed) = (None, None);
             let now = host.clock.now();
             host.guarded(ctx, |host| host.finish(now));
+            host.rest_if_held(ctx, now.tick);
         }
         // A host without a deadline ends with its last address.
         if ctx.connected() { Poll::Pending } else { Poll::Ready(()) }
