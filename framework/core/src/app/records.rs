@@ -88,6 +88,8 @@ pub struct Effects {
     pub(crate) may_be_merged: bool,
     /// Whether the command is a change. A key that it finds missing is then missing at a majority.
     pub(crate) is_change: bool,
+    /// Whether the command is a query: a change whose writes would be discarded.
+    pub(crate) is_query: bool,
     /// Whether the command must wait until the merged partition has collected as much.
     pub(crate) is_early: bool,
     /// Whether the command's app has not asked for [eras](Records::era).
@@ -201,7 +203,7 @@ impl Records<'_> {
         self.select(key.as_ref());
         let cached = self.selected()?.cached();
         let bytes = cached.and_then(|it| it.value).map_or(0, <[u8]>::len);
-        if bytes > LARGE_READ_BYTES_MIN && self.grant == Grant::Read {
+        if bytes > LARGE_READ_BYTES_MIN && (self.grant == Grant::Read || self.effects.is_query) {
             self.admit_large_read(bytes);
         }
         cached.or_else(|| self.abandon(vec![Bytes::copy_from_slice(&self.effects.scratch)]))

@@ -68,7 +68,10 @@ impl ReplicaStore {
         };
         let (app, grant) = (*app, Grant::ExecuteAndReplicate(self.version_for_query(now, query)));
         let run = Run { app, command, grant, wants_seen: false, is_change: true, pending: &[] };
-        match self.run(now, run, out) {
+        self.effects.is_query = true;
+        let outcome = self.run(now, run, out);
+        self.effects.is_query = false;
+        match outcome {
             Ok(reply) if self.effects.writes.is_empty() => {
                 QueryAnswer::Ran(QueryResult { ballot, reply, expired: self.effects.expired.get() })
             }
