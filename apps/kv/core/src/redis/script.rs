@@ -49,6 +49,8 @@ const STEPS_A_LOOK: u32 = 200;
 const STEPS_A_CLOSE_LOOK: u32 = 4;
 /// Beginning a script, or calling a command from it.
 const CALL_STEPS: u64 = 200;
+/// Carrying a key or an argument, and making a string of Lua from it.
+const WORD_STEPS: u64 = 20;
 /// Each comparison of a Lua pattern is made twice.
 const COMPARISONS_A_STEP: u64 = 8;
 /// A state that has grown beyond this is dropped after its run.
@@ -121,7 +123,10 @@ impl Runner<'_, '_, '_> {
     /// It was stopped, or has failed after it missed something that Redis has.
     pub(super) fn eval(&mut self, call: &Call) -> Result<Value, CommandError> {
         let mut is_ours = false;
-        self.keys.records.charge(CALL_STEPS + call.source.len() as u64 / BYTES_A_STEP);
+        let (words, bytes) = (call.keys.len() + call.arguments.len(), call.source.len());
+        self.keys
+            .records
+            .charge(CALL_STEPS + words as u64 * WORD_STEPS + bytes as u64 / BYTES_A_STEP);
         self.scripts += 1;
         let result = with_engine(|engine, is_new| {
             let (steps, steps_max) = self.keys.records.steps();

@@ -290,3 +290,11 @@ fn a_script_takes_ten_thousand_keys_and_as_many_arguments() {
     let told = Redis::to(world.redis[0]).ask_bytes(&words.map(str::as_bytes).collect::<Vec<_>>());
     assert_eq!(told, "[:10000 :10000 {t}9999 {t}19999]");
 }
+
+#[test]
+fn a_script_pays_for_its_arguments_before_it_runs() {
+    let world = World::alone();
+    let words = ["EVAL", "return 1", "0"].into_iter().chain(std::iter::repeat_n("a", 250_000));
+    let told = Redis::to(world.redis[0]).ask_bytes(&words.map(str::as_bytes).collect::<Vec<_>>());
+    assert!(told.starts_with("-TOOLARGE"), "{told}");
+}
