@@ -32,5 +32,5 @@ pub use tls::front::{FrontTls, NotAccepted};
 pub use tls::peer::PeerTls;
 pub use tls::problem::TlsProblem;
 pub use tls::stream::Stream;
-pub use users::{DEFAULT_USER, Login, PasswordHash, User, Users};
+pub use users::{DEFAULT_USER, Login, OWN_KEYS, PasswordHash, User, Users};
 pub use watched::{FileError, Watched};

@@ -20,7 +20,7 @@ use axum::http::{HeaderMap, StatusCode, Uri};
 use axum::response::{Html, Response};
 use axum::routing::get;
 use axum::{Extension, Json, Router};
-use peer_ring::security::Rights;
+use peer_ring::security::{OWN_KEYS, Rights};
 use peer_ring_core::hlc::Stamp;
 use peer_ring_fronts::read_body;
 use peer_ring_kv::Namespace;
@@ -138,7 +138,10 @@ async fn watch(
         _ => Err(Problem::bad(format!("{name}: it is given twice"))),
     };
     let (key, prefix) = (one("key")?, one("prefix")?);
-    let keys = key.clone().or(prefix.clone()).unwrap_or_default();
+    // A prefix that takes in the keys of queues needs the right on all keys.
+    let is_narrow =
+        |it: &Vec<u8>| it.len() >= OWN_KEYS.len() || !OWN_KEYS.as_bytes().starts_with(it);
+    let keys = key.clone().or(prefix.clone().filter(is_narrow)).unwrap_or_default();
     by.require_on(Rights::READ, NAME, &keys)?;
     by.require_on(Rights::READ, &name, &keys)?;
     let namespace = find(&pubsub, &name)?;

@@ -32,7 +32,8 @@ pub const DEFAULT_USER: &str = "default";
 /// The word that lets clients be the default user without a password.
 const NO_PASSWORD: &str = "nopass";
 /// How the keys of queues begin. A shorter prefix, such as `p`, does not cover them.
-const OWN_KEYS: &str = "peer-ring:";
+#[doc(hidden)]
+pub const OWN_KEYS: &str = "peer-ring:";
 const HASH_PREFIX: &str = "sha256:";
 
 /// All users of a node.
@@ -250,7 +251,7 @@ impl User {
         self.grants.iter().filter(applies).fold(Rights::NONE, |all, grant| all | grant.rights)
     }
 
-    /// Its rights on the key, queue or topic `name` in a namespace, and on all whose names begin so.
+    /// Its rights on the key, queue or topic `name` in a namespace, and on all whose names begin so but for the keys of queues.
     #[must_use]
     pub fn rights_on(&self, namespace: &str, name: &[u8]) -> Rights {
         let is_own = name.starts_with(OWN_KEYS.as_bytes());

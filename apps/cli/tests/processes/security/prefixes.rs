@@ -150,3 +150,59 @@ fn a_subscriber_hears_only_its_prefix_and_only_while_it_has_the_right() {
     all.ask("PUBLISH ann.1 secret");
     assert!(!ann.next().contains("secret"));
 }
+
+#[test]
+fn each_publish_of_a_pipeline_needs_the_right() {
+    let node = Guarded::start();
+    let password = node.add("ann write:pubsub/ann.*");
+    let told = node.redis_as("ann", &password).send("PUBLISH ann.1 m\r\nPUBLISH bob m").take(2);
+    assert!(told[0] == ":0" && told[1].starts_with("-NOPERM"), "{told:?}");
+}
+
+#[test]
+fn a_short_prefix_does_not_cover_the_keys_of_queues() {
+    let node = Guarded::start();
+    let password = node.add("pat read,write:default/p* read:pubsub/p*");
+    let mut pat = node.redis_as("pat", &password);
+    assert_eq!(pat.ask("DEL pear"), ":0");
+    assert!(pat.ask("DEL peer-ring:queue:q:0").starts_with("-NOPERM"));
+    for query in ["key=peer-ring:queues", "prefix=p", "prefix=peer-ring", "prefix=peer-ring:"] {
+        let answer = node.http(&password).get(&format!("/v1/pubsub/watch/default?{query}"));
+        assert_eq!(answer.unwrap().status, 403, "{query}");
+    }
+}
+
+#[test]
+fn a_watch_needs_both_rights_and_a_prefix_opens_no_limiter() {
+    let node = Guarded::start();
+    let password = node.add("ann read:pubsub read:default/ann:* write:limiter/ann*");
+    let mut ann = node.http(&password);
+    assert_eq!(ann.get("/v1/pubsub/watch/default?prefix=bob:").unwrap().status, 403);
+    assert_eq!(ann.post("/v1/limiter/keys/bob?limit=1&period=1s", "").unwrap().status, 403);
+}
+
+#[test]
+fn who_waits_for_two_names_gets_nothing_of_the_one_that_it_has_lost() {
+    use std::io::{BufRead, Write};
+    let node = Guarded::start();
+    let password = node
+        .add("ann read,write:default/{t}a* read,write:default/{t}b* read:pubsub/a* read:pubsub/b*");
+    let (mut ann, mut all) =
+        (node.redis_as("ann", &password), node.redis_as("tenant", &node.tenant));
+    ann.send("BLPOP {t}a {t}b 0");
+    let mut stream = node.http(&password).raw();
+    let head = format!("HTTP/1.0\r\nauthorization: Bearer {password}\r\n\r\n");
+    write!(stream, "GET /v1/pubsub/messages?topic=a&topic=b {head}").unwrap();
+    until("both wait", PATIENCE, || {
+        all.ask("INFO clients").contains("blocked_clients:1") && all.ask("PUBLISH b m") == ":1"
+    });
+    let file = node.folder.path().join("users");
+    std::fs::write(&file, std::fs::read_to_string(&file).unwrap().replace("b*", "c*")).unwrap();
+    until("it has lost the right", PATIENCE, || {
+        node.redis_as("ann", &password).ask("LLEN {t}b").starts_with('-')
+    });
+    all.send("RPUSH {t}b secret\r\nPUBLISH b secret").take(2);
+    assert_eq!(ann.next(), "");
+    let mut lines = std::io::BufReader::new(stream).lines().map(Result::unwrap);
+    assert_eq!(lines.find(|it| it == "event: end" || it.contains("secret")).unwrap(), "event: end");
+}
