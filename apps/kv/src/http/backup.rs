@@ -135,8 +135,9 @@ async fn restore(
     let Path((name, keys)) = path.or(Err(HttpError::UNKNOWN_ROUTE))?;
     by.require(Rights::WRITE, &name)?;
     api.client_in(&name)?;
-    let namespace = Namespace::new(&name).or(Err(UnknownNamespace { name }))?;
     check_origin(&headers)?;
+    by.audit(format_args!("a restore into {name}"));
+    let namespace = Namespace::new(&name).or(Err(UnknownNamespace { name }))?;
     let entry_bytes_max = u64::from(limits.key_bytes_max) + u64::from(limits.value_bytes_max);
     let bytes_max = BATCH_BYTES_MAX as u64 + entry_bytes_max;
     let batch = api.body(declared_bytes(&headers), body, bytes_max).await?;

@@ -69,3 +69,17 @@ fn a_port_beyond_loopback_without_users_is_warned_of() {
         cluster.kill(0);
     }
 }
+
+#[test]
+fn a_restore_is_in_the_audit_log() {
+    let (node, backup) = (Guarded::start(), Backup::new());
+    node.http(&node.tenant).post("/v1/limiter/keys/k?limit=9&period=99y", "").unwrap();
+    assert_eq!(node.redis_as("tenant", &node.tenant).ask("SET k v"), "+OK");
+    for verb in ["backup", "restore --replace-app limiter"] {
+        let command = format!("{verb} --user tenant --password {}", node.tenant);
+        backup.expect(&command, node.cluster.http(0), 0, "");
+    }
+    for what in ["restore of limiter", "restore into default"] {
+        until(what, PATIENCE, || node.has_logged(&["audit", "tenant", what]));
+    }
+}
