@@ -441,3 +441,11 @@ fn a_node_that_is_cut_off_serves_the_past_and_refuses_the_future() {
         reader.ask(&mut cut_off, "GET", &post, None) == found("new")
     });
 }
+
+#[test]
+fn a_node_that_is_deleted_from_the_view_counts_for_no_shard() {
+    let nodes = Nodes::found(4, 1, 4);
+    let gone = json!({ "socket-address": nodes.addresses[3] });
+    assert_eq!(nodes.http(0).ask("DELETE", "/view", gone).status, 200);
+    assert_eq!(nodes.reshard(0, 2).status, 400);
+}

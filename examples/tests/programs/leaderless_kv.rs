@@ -233,6 +233,7 @@ async fn one_port_has_all_services_and_their_errors() {
     })
     .await;
     let ClockValue { epoch, clock } = nodes.copy(0, "k").await.unwrap().clock.unwrap();
+    assert_eq!(set_at("forged", epoch, u64::MAX).await, Err(Code::InvalidArgument));
     assert_eq!(set_at("third", epoch, clock + 1).await, Ok(()));
     assert_eq!(get(&nodes.channel(1), "k").await.unwrap(), "third");
 

@@ -175,3 +175,44 @@ fn the_limiter_s_keys_leave_half_of_the_memory_to_the_store() {
     assert!((800..1_100).contains(&refused_at), "{refused_at}");
     assert!((0..700).all(|at| client.ask(&format!("SET {at:01000} v")) == "+OK"));
 }
+
+#[test]
+fn a_command_without_a_limit_does_not_lift_that_of_the_next() {
+    let cluster = one(&[]);
+    let mut client = connect_to(&cluster);
+    let long = union_of_a_large_set(&mut client, 30);
+    // A listing by type bounds its own work.
+    assert_eq!(client.scan("TYPE set").len(), 1);
+    assert!(client.ask(&long).starts_with("-TOOLARGE"));
+}
+
+#[test]
+fn a_command_whose_reply_or_writes_find_no_room_fails() {
+    let cluster = one(&[
+        ("PEER_RING_FRONTS_LIMITS_MEMORY_BYTES_MAX", "16MiB"),
+        ("PEER_RING_FRONTS_LIMITS_VALUE_BYTES_MAX", "7MiB"),
+    ]);
+    let mut client = connect_to(&cluster);
+    assert_eq!(client.ask("SETRANGE large 6999999 x"), ":7000000");
+    let mut deaf = Vec::from_iter((0..3).map(|_| connect_to(&cluster)));
+    for (it, count) in deaf.iter_mut().zip(1_u64..) {
+        it.send(b"GET large\r\n");
+        until("its reply waits", PATIENCE, || buffers(&cluster) / 7_000_000 == count);
+    }
+    for line in ["EVAL return(string.rep('x',5000000)) 1 k", "SETRANGE k 5000000 x"] {
+        let told = client.ask(line);
+        assert!(told.starts_with("-OVERLOADED"), "{line}: {told:.80}");
+    }
+    assert_eq!(client.ask("EXISTS k"), ":0");
+}
+
+#[test]
+fn messages_that_wait_for_a_subscriber_count() {
+    let cluster = one(&[]);
+    let (mut deaf, mut client) = (connect_to(&cluster), connect_to(&cluster));
+    deaf.ask("SUBSCRIBE t");
+    for _ in 0..8 {
+        assert_eq!(client.ask_bytes(&[b"PUBLISH", b"t", &vec![b'x'; 2 * MIB]]), ":1");
+    }
+    assert!(buffers(&cluster) >= 6 * MIB as u64);
+}

@@ -526,3 +526,42 @@ async fn every_front_asks_for_rights_in_the_limiter() {
         "a GET is a hit too"
     );
 }
+
+#[test]
+fn use_is_copied_once_however_many_find_the_window_empty() {
+    let (cluster, _, _folder) = with_rules(|_| String::new());
+    let mut clients = Vec::from_iter((0..8).map(|_| cluster.client(0)));
+    for key in 0..20 {
+        let path = format!("/v1/limiter/keys/{key}?period=50y&algorithm=sliding-window");
+        clients[0].post(&format!("{path}&limit=100&cost=90"), "");
+        let (peek, start) = (&format!("{path}&limit=200"), &std::sync::Barrier::new(8));
+        std::thread::scope(|scope| {
+            for client in &mut clients {
+                scope.spawn(move || (start.wait(), client.get(peek)));
+            }
+        });
+        assert_eq!(json(clients[0].get(peek))["remaining"], 110);
+    }
+}
+
+#[test]
+fn a_share_does_not_hide_that_the_window_was_empty() {
+    let (cluster, _, _folder) = with_rules(|_| String::new());
+    let (mut client, path) =
+        (cluster.client(0), "/v1/limiter/keys/k?period=50y&algorithm=sliding-window");
+    let leased = format!("{path}&limit=200&mode=leased&lease=1m");
+    // So the next hit asks for a share.
+    client.post(&leased, "");
+    client.delete(&leased);
+    client.post(&format!("{path}&limit=100&cost=90"), "");
+    assert_eq!(json(client.post(&leased, ""))["remaining"], 109);
+}
+
+#[tokio::test]
+async fn a_quota_with_room_does_not_overrule_an_ordinary_rule() {
+    let (_cluster, port, _folder) = with_rules(|_| String::new());
+    let (channel, both) = (channel(port), [("user", "ann"), ("slow", "")]);
+    for is_served in [true, false, false] {
+        assert_eq!(serves(&channel, "models", &both, 1).await, is_served);
+    }
+}

@@ -187,6 +187,16 @@ mod tests {
         assert_eq!((times[49].0, times[50]), (false, (true, Duration::ZERO)));
     }
 
+    #[tokio::test(start_paused = true)]
+    async fn a_right_password_does_not_pay_for_the_wrong_ones() {
+        let users = users();
+        join_all((0..20).map(|_| time_of(&users, "192.0.2.1:1", "wrong"))).await;
+        assert!(time_of(&users, "192.0.2.1:1", "right").await.0);
+        let began = Instant::now();
+        join_all((0..10).map(|_| time_of(&users, "192.0.2.1:1", "wrong"))).await;
+        assert_eq!(began.elapsed(), 9 * PAUSE);
+    }
+
     #[tokio::test]
     async fn a_slow_hash_is_checked_beside_the_calling_thread_and_only_with_its_name() {
         let users = Arc::new(format!("ann {}", SlowHash::of(b"right")).parse().unwrap());

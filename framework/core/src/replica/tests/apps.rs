@@ -3,6 +3,7 @@
 use super::*;
 use crate::app::{App, Plan};
 use crate::key::Key;
+use crate::work::{SHORT_STEPS_MAX, Turn};
 
 const P: PartitionId = PartitionId(0);
 
@@ -32,6 +33,22 @@ fn a_record_of_another_type_is_not_taken_for_none() {
     let add = Note::Add("k".into(), 2);
     assert_eq!(world.lead(&add, 20).unwrap_err(), Refusal::UnreadableRecord);
     assert_eq!(world.copy(None).0, [stored], "and it is not overwritten");
+}
+
+#[test]
+fn three_long_reads_fill_a_turn_for_a_fourth_and_not_for_a_short_one() {
+    let (mut world, turn) = (World::primary(), Arc::<Turn>::default());
+    turn.set_limit(SHORT_STEPS_MAX + 1);
+    world.store.work_in(&turn);
+    let mut large = entry("large", 1, 10);
+    large.record.value = Some(encode(&vec![0_u8; 5 << 20]));
+    world.apply(vec![large, entry("k", 1, 10)]);
+    let is_turned_away =
+        |it: &mut World| it.run(&get("large"), None) == refused(Refusal::Overloaded);
+    assert_eq!([(); 4].map(|()| is_turned_away(&mut world)), [false, false, false, true]);
+    assert_eq!(world.read("k"), Some(1));
+    world.now.tick = world.now.tick + Duration::from_nanos(1);
+    assert!(!is_turned_away(&mut world));
 }
 
 #[test]
