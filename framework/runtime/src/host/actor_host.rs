@@ -156,10 +156,8 @@ where
 
     /// Otherwise they are read only when the mailbox is empty.
     fn turn_to_feeds(&mut self, ctx: &mut Context<Self>) {
-        let began = self.clock.tick();
         self.read_feeds(ctx);
         self.pause(ctx);
-        self.rest_if_held(ctx, began);
     }
 
     /// Takes the inputs of the feeds that were woken. Returns `false` if time ran out before they did.
@@ -170,7 +168,7 @@ where
             self.guarded(ctx, |host| fed.drain(..).for_each(|input| host.step(now, input)));
             self.fed = fed;
             if now.tick.since(*began.get_or_insert(now.tick)) >= WORK_MAX
-                || self.has_held_thread(now.tick)
+                || self.feeds.are_woken() && self.has_held_thread(now.tick)
             {
                 return false;
             }
@@ -196,35 +194,38 @@ where
         self.clock.tick().since(since) >= HELD_MAX
     }
 
-    #[inline]
-    fn rest_if_held(&mut self, ctx: &mut Context<Self>, since: Instant) {
-        if self.has_held_thread(since) {
-            ctx.wait(rest().into_actor(self));
-        }
+    fn rest(&mut self, ctx: &mut Context<Self>) {
+        ctx.wait(rest().into_actor(self));
     }
 
     fn end_turn(&mut self, ctx: &mut Context<Self>) {
         let Some(turn) = self.turn.take() else { return };
         self.input_kind = "commands";
+        let mut has_held_thread = false;
         self.guarded(ctx, |host| {
             host.actor.release(&mut host.out);
             let now = host.clock.now_after(turn.latest);
             host.perform(now);
-            host.finish(now);
+            has_held_thread = host.finish(now) || now.tick.since(turn.latest.tick) >= HELD_MAX;
         });
+        if has_held_thread {
+            self.rest(ctx);
+        }
     }
 
-    /// Wakes the actor if its deadline has passed, and sets the timer for the next deadline.
-    fn finish(&mut self, now: Now) {
-        let mut deadline = self.actor.deadline();
+    /// Wakes the actor if its deadline has passed, and sets the timer for the next deadline. Returns whether the actor has
+    /// held the thread for long.
+    fn finish(&mut self, now: Now) -> bool {
+        let (mut deadline, mut has_held_thread) = (self.actor.deadline(), false);
         if deadline.is_some_and(|at| at <= now.tick) {
             self.input_kind = "waking";
             self.call_watched(now, None);
             self.perform(now);
-            deadline = self.actor.deadline();
+            (deadline, has_held_thread) = (self.actor.deadline(), self.has_held_thread(now.tick));
         }
         self.port.look(now, &self.actor);
         self.timer = earlier(self.timer, earlier(deadline, self.port.deadline()));
+        has_held_thread
     }
 
     #[inline(always)]
@@ -322,7 +323,7 @@ where
         ctx.set_mailbox_capacity(self.mailbox);
         ctx.spawn(Turns::new());
         let now = self.clock.now();
-        self.guarded(ctx, |host| host.finish(now));
+        self.guarded(ctx, |host| _ = host.finish(now));
     }
 }
 

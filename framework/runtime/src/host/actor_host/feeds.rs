@@ -70,6 +70,11 @@ impl<T> Feeds<T> {
         self.slots[slot] = Some(Slot { feed, waker: Arc::clone(&signal).into(), signal });
     }
 
+    #[inline]
+    pub fn are_woken(&self) -> bool {
+        !lock(&self.woken.slots).is_empty()
+    }
+
     /// Polls the feed that was woken first. Returns `false` if there is none.
     #[inline]
     pub fn poll_next(&mut self, inputs: &mut Vec<T>) -> bool {

@@ -35,15 +35,10 @@ impl<A: Actor + 'static, P: NodePort<A>> ActorFuture<ActorHost<A, P>> for Turns 
         task: &mut task::Context<'_>,
     ) -> Poll<()> {
         host.feeds.wake_with(task.waker());
-        let has_read_all = host.read_feeds(ctx);
-        if let Some(turn) = host.turn {
-            if has_read_all {
-                host.end_turn(ctx)
-            } else {
-                host.pause(ctx)
-            }
-            host.rest_if_held(ctx, turn.latest.tick);
+        if !host.read_feeds(ctx) {
+            host.pause(ctx);
         }
+        host.end_turn(ctx);
         // An actor that has panicked is not woken.
         while let Some(at) = host.timer.filter(|_| ctx.state().alive()) {
             if self.armed.replace(at) != Some(at) {
@@ -55,8 +50,11 @@ impl<A: Actor + 'static, P: NodePort<A>> ActorFuture<ActorHost<A, P>> for Turns 
             ready!(pin!(unconstrained(self.sleep.as_mut())).poll(task));
             (host.timer, self.armed) = (None, None);
             let now = host.clock.now();
-            host.guarded(ctx, |host| host.finish(now));
-            host.rest_if_held(ctx, now.tick);
+            let mut has_held_thread = false;
+            host.guarded(ctx, |host| has_held_thread = host.finish(now));
+            if has_held_thread {
+                host.rest(ctx);
+            }
         }
         // A host without a deadline ends with its last address.
         if ctx.connected() { Poll::Pending } else { Poll::Ready(()) }
