@@ -258,5 +258,7 @@ def cases(store: Store) -> Iterator[Case]:
         ("", "MGET k%...", 50, 500_000, "PING"),
         ("", "SUBSCRIBE t", 400, 120_000, "PUBLISH,t,#big;...20"),
         ("", "PSUBSCRIBE *a*a*a*b%...", 20, 1_000, "PUBLISH," + "a" * 8_000 + ",m;...100"),
+        ("", "PSUBSCRIBE *" + "?" * 900 + "b", 1, 1, "PUBLISH," + "a" * 8_000 + ",m;...300"),
+        ("", "PSUBSCRIBE *" + "?" * 900 + "b", 1, 1, "MULTI;PUBLISH," + "a" * 8_000 + ",m;...300;EXEC"),
     ]:
         yield Case(f"{crowded[2]} clients: {crowded[1]}", functools.partial(crowd, *crowded), has_many=True)

@@ -201,7 +201,7 @@ impl Broker {
         out: &mut Outbox<Out>,
     ) -> u64 {
         let Some((space, topic, payload)) = Message::decode(encoded) else { return 0 };
-        let (mut message, mut count) = (None, 0);
+        let (mut message, mut count, began_at) = (None, 0, self.comparisons());
         for Match { pattern, interest, is_in_doubt } in self.table.matching(space, topic) {
             count += if is_in_doubt { 0 } else { count_of(&self.peers, interest, |_| true) };
             self.targets.extend(interest.remote.keys());
@@ -231,7 +231,9 @@ impl Broker {
                 let item = Item::Message { origin, number, encoded };
                 // A prompt that is lost only delays a watch.
                 let counts = space != Space::Prompts;
-                let is_sent = peer.send_message(&item, counts, self.settings.backlog_bytes_max);
+                let (counted_at, bytes_max) =
+                    (counts.then_some(began_at), self.settings.backlog_bytes_max);
+                let is_sent = peer.send_message(&item, counted_at, bytes_max);
                 self.counts.sent += u64::from(counts && is_sent);
                 self.counts.lost += u64::from(counts && !is_sent);
             }
@@ -259,6 +261,11 @@ impl Broker {
     /// The number of subscribers that the peer `to` reaches through this node.
     fn count_for(&self, to: Seat, interest: &Interest) -> u64 {
         count_of(&self.peers, interest, |seat| passes(&self.peers, Some(seat), to))
+    }
+
+    #[inline]
+    pub fn comparisons(&self) -> u64 {
+        self.table.comparisons()
     }
 
     pub fn has_interest_in(&self, space: Space) -> bool {

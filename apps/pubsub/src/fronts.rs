@@ -7,11 +7,14 @@ mod notice;
 mod subscriber;
 mod tracker;
 
+use std::ops::Deref;
 use std::sync::Arc;
 
 use peer_ring_fronts::glob;
+use peer_ring_fronts::redis::work;
 use peer_ring_kv::fronts::{KeyspaceEvents, Module};
 
+use crate::hub::Hub;
 use crate::hub::service::NAME;
 use crate::node::PubSub;
 
@@ -31,4 +34,13 @@ impl PubSub {
 /// How all topics begin that a subscription to `name` gets. A right on that covers them.
 fn beginning(name: &[u8], is_pattern: bool) -> Vec<u8> {
     if is_pattern { glob::literal_start(name).0 } else { name.to_vec() }
+}
+
+/// Calls the hub, and charges the calling task for its work.
+#[inline]
+pub(crate) fn charged<H: Deref<Target = Hub>, T>(mut hub: H, call: impl FnOnce(&mut H) -> T) -> T {
+    let before = hub.comparisons();
+    let result = call(&mut hub);
+    work::charge((hub.comparisons() - before) / glob::COMPARISONS_A_STEP);
+    result
 }

@@ -196,6 +196,14 @@ impl Hub {
         self.broker.take(id, bytes_max, into)
     }
 
+    /// The work of all matching and listing so far.
+    #[doc(hidden)]
+    #[inline]
+    #[must_use]
+    pub fn comparisons(&self) -> u64 {
+        self.broker.comparisons()
+    }
+
     /// The number of subscribers to a filter, on all nodes that are up.
     #[must_use]
     pub fn subscribers_of(&self, filter: &Filter) -> u64 {

@@ -183,7 +183,9 @@ impl Shared {
     /// Publishes without waiting for a peer.
     #[cfg(feature = "fronts")]
     pub fn publish(&self, message: (Space, &[u8], &[u8])) -> Result<u64, Refusal> {
-        self.hub.call(|state, _| state.service.publish(message, &mut state.out))
+        self.hub.call(|state, _| {
+            crate::fronts::charged(&mut state.service, |hub| hub.publish(message, &mut state.out))
+        })
     }
 
     /// Calls the hub, once no peer holds publishers up.

@@ -34,9 +34,9 @@ pub fn matching<T>(
     pattern: &[u8],
     all: impl IntoIterator<Item = T>,
     text: impl Fn(&T) -> &[u8],
-    mut left: u64,
+    left: &mut u64,
 ) -> Result<Vec<T>, TooCostly> {
-    let kept = |it| Ok(matches_within(pattern, text(&it), &mut left)?.then_some(it));
+    let kept = |it| Ok(matches_within(pattern, text(&it), left)?.then_some(it));
     all.into_iter().map(kept).filter_map(Result::transpose).collect()
 }
 

@@ -29,5 +29,6 @@ pub mod replies;
 pub mod state;
 mod suspension;
 pub mod tracking;
+pub mod work;
 
 pub use module_session::is_built_in;

@@ -106,6 +106,28 @@ fn a_costly_glob_is_refused_wherever_it_is_matched() {
 }
 
 #[test]
+fn costly_messages_let_others_in_between_and_are_refused_where_they_cannot() {
+    let cluster = one(&[("PEER_RING_NODE_THREADS", "1")]);
+    let [mut listener, mut client, mut other] = [(); 3].map(|()| connect_to(&cluster));
+    (0..100).for_each(|at| _ = listener.ask(&format!("PSUBSCRIBE *{}b{at}", "?".repeat(60))));
+    let topic = "a".repeat(180);
+    client.send(format!("PUBLISH {topic} m\r\n").repeat(60).as_bytes());
+    let published = || cluster.metric(0, "peer_ring_pubsub_published_total").unwrap();
+    let mut counts = std::collections::BTreeSet::new();
+    until("all are published", PATIENCE, || {
+        counts.insert(published());
+        counts.contains(&60)
+    });
+    assert!(counts.range(1..60).count() > 0, "{counts:?}");
+    assert!((0..60).all(|_| client.told() == ":0"));
+
+    assert_eq!([other.ask("MULTI"), other.ask("SET k v")], ["+OK", "+QUEUED"]);
+    (0..45).for_each(|_| assert_eq!(other.ask(&format!("PUBLISH {topic} m")), "+QUEUED"));
+    assert!(other.ask("EXEC").contains("too much work"));
+    assert_eq!((other.ask("EXISTS k"), published()), (":0".to_owned(), 60));
+}
+
+#[test]
 fn large_replies_that_nobody_reads_stay_within_the_budget_and_small_requests_go_on() {
     let cluster = one(&[
         ("PEER_RING_FRONTS_LIMITS_MEMORY_BYTES_MAX", "16MiB"),

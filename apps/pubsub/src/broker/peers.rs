@@ -7,6 +7,7 @@ use bytes::{Buf, BytesMut};
 use peer_ring_core::actor::{Instant, Outbox};
 use peer_ring_core::id::Seat;
 use peer_ring_core::planted;
+use peer_ring_kv_core::glob::COMPARISONS_MAX;
 
 use super::item::Item;
 use super::stream::{Header, Streams, WINDOW_BYTES};
@@ -28,8 +29,8 @@ pub(super) struct Peer {
     pub is_sidecar: bool,
     pub is_up: bool,
     streams: Streams,
-    /// Where each message ends that is not acknowledged.
-    message_ends: VecDeque<u64>,
+    /// Where each message ends that is not acknowledged, and the broker's comparisons before it.
+    message_ends: VecDeque<(u64, u64)>,
     /// Until when publishers wait for its interests; `None` once it has listed them.
     listed_by: Option<Instant>,
     /// Whether it was given up, and has not been heard since.
@@ -52,15 +53,15 @@ impl Peer {
     pub fn send_message(
         &mut self,
         item: &Item<'_>,
-        counts: bool,
+        counted_at: Option<u64>,
         backlog_bytes_max: usize,
     ) -> bool {
         let has_room = self.backlog_bytes() < backlog_bytes_max;
         if has_room {
             item.write(&mut self.streams.unacked);
-            self.message_ends.extend(counts.then(|| self.streams.written()));
+            self.message_ends.extend(counted_at.map(|at| (self.streams.written(), at)));
             self.is_in_gap = false;
-        } else if counts && !std::mem::replace(&mut self.is_in_gap, true) {
+        } else if counted_at.is_some() && !std::mem::replace(&mut self.is_in_gap, true) {
             Item::Gap.write(&mut self.streams.unacked);
         }
         has_room
@@ -194,7 +195,7 @@ impl Broker {
         }
         let Some(peer) = self.peers.get_mut(&from) else { return };
         let news = peer.streams.take(now, header, bytes);
-        let acked = peer.message_ends.partition_point(|end| *end <= peer.streams.acked());
+        let acked = peer.message_ends.partition_point(|(end, _)| *end <= peer.streams.acked());
         peer.message_ends.drain(..acked);
         peer.is_mute = false;
         let mut received = std::mem::take(&mut peer.streams.received);
@@ -276,7 +277,10 @@ impl Broker {
         let room_bytes = (2 * WINDOW_BYTES).min(self.settings.backlog_bytes_max / 2);
         let holds = |peer: &Peer| {
             let patience = peer.patience(now)?;
-            let is_full = peer.backlog_bytes() > room_bytes;
+            // It must match each message again, and cannot yield meanwhile.
+            let oldest = peer.message_ends.front();
+            let comparisons = oldest.map_or(0, |(_, before)| self.comparisons() - before);
+            let is_full = peer.backlog_bytes() > room_bytes || comparisons > COMPARISONS_MAX / 2;
             is_full.then_some(patience).or(peer.listed_by.filter(|until| now < *until))
         };
         let has_met_all = || match self.is_sidecar {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use peer_ring_core::id::Seat;
 use peer_ring_kv_core::glob;
@@ -12,9 +13,17 @@ use crate::shared::SubscriberId;
 
 type Name = Arc<[u8]>;
 
+/// Going to the next pattern, and looking up or listing an interest, take as long as so many comparisons.
+const NEXT_COMPARISONS: u64 = 4;
+const INTEREST_COMPARISONS: u64 = 32;
+
 /// The interests of a cluster, by space.
 #[derive(Default)]
-pub(super) struct Table([Interests; Space::ALL.len()]);
+pub(super) struct Table {
+    spaces: [Interests; Space::ALL.len()],
+    /// The work of all matching and listing so far.
+    comparisons: AtomicU64,
+}
 
 #[derive(Default)]
 struct Interests {
@@ -41,11 +50,11 @@ pub(super) struct Interest {
 
 impl Table {
     pub fn get(&self, filter: &Filter) -> Option<&Interest> {
-        self.0[filter.space as usize].by_name[usize::from(filter.is_pattern)].get(&filter.name)
+        self.spaces[filter.space as usize].by_name[usize::from(filter.is_pattern)].get(&filter.name)
     }
 
     pub fn change(&mut self, filter: &Filter, change: impl FnOnce(&mut Interest)) {
-        let Interests { by_name, by_prefix } = &mut self.0[filter.space as usize];
+        let Interests { by_name, by_prefix } = &mut self.spaces[filter.space as usize];
         let all = &mut by_name[usize::from(filter.is_pattern)];
         let interest = all.entry(Arc::clone(&filter.name)).or_default();
         change(interest);
@@ -66,8 +75,17 @@ impl Table {
         }
     }
 
+    #[inline]
+    pub fn comparisons(&self) -> u64 {
+        self.comparisons.load(Ordering::Relaxed)
+    }
+
+    fn count(&self, comparisons: u64) {
+        self.comparisons.store(self.comparisons() + comparisons, Ordering::Relaxed);
+    }
+
     pub fn has(&self, space: Space) -> bool {
-        self.0[space as usize].by_name.iter().any(|all| !all.is_empty())
+        self.spaces[space as usize].by_name.iter().any(|all| !all.is_empty())
     }
 
     /// The interests in a topic.
@@ -76,14 +94,17 @@ impl Table {
     /// are cheap are always decided.
     #[inline]
     pub fn matching<'t>(&'t self, space: Space, topic: &[u8]) -> impl Iterator<Item = Match<'t>> {
-        let interests @ Interests { by_name: [topics, patterns], .. } = &self.0[space as usize];
+        let interests @ Interests { by_name: [topics, patterns], .. } =
+            &self.spaces[space as usize];
         let mut shared = glob::COMPARISONS_MAX / 2;
         let own = shared.checked_div(patterns.len() as u64).unwrap_or(0);
         let of_patterns = interests.patterns_like(topic).filter_map(move |pattern| {
             let mut left = shared + own;
             let is_match = glob::matches_within(pattern, topic, &mut left);
+            self.count(NEXT_COMPARISONS + shared + own - left);
             shared = shared.min(left);
             let interest = (is_match != Ok(false)).then(|| &patterns[pattern])?;
+            self.count(INTEREST_COMPARISONS);
             Some(Match { pattern: Some(pattern), interest, is_in_doubt: is_match.is_err() })
         });
         let of_topic = |interest| Match { pattern: None, interest, is_in_doubt: false };
@@ -95,7 +116,8 @@ impl Table {
         space: Space,
         is_pattern: bool,
     ) -> impl Iterator<Item = (Filter, &Interest)> {
-        let all = self.0[space as usize].by_name[usize::from(is_pattern)].iter();
+        let all = self.spaces[space as usize].by_name[usize::from(is_pattern)].iter();
+        self.count(all.len() as u64 * INTEREST_COMPARISONS);
         all.map(move |(name, it)| (Filter { space, is_pattern, name: Arc::clone(name) }, it))
     }
 
@@ -152,7 +174,7 @@ mod tests {
     #[test]
     fn a_topic_is_compared_only_with_the_patterns_that_begin_as_it_does() {
         let table = table_of((0..20_000).map(|at| format!("user:{at}:*")).chain(["u*".into()]));
-        let compared = table.0[Space::Topics as usize].patterns_like(b"user:777:news");
+        let compared = table.spaces[Space::Topics as usize].patterns_like(b"user:777:news");
         assert_eq!(Vec::from_iter(compared.map(|it| &it[..])), [&b"user:777:*"[..], b"u*"]);
     }
 
@@ -178,7 +200,7 @@ mod tests {
             let all = patterns.iter().map(|it| it.as_bytes()).filter(|it| glob::matches(it, topic));
             prop_assert_eq!(found, Vec::from_iter(all));
             patterns.iter().for_each(|it| table.change(&Filter::pattern(it), |it| it.local.clear()));
-            prop_assert!(table.0[Space::Topics as usize].by_prefix.is_empty());
+            prop_assert!(table.spaces[Space::Topics as usize].by_prefix.is_empty());
         });
     }
 }

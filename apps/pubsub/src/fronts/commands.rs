@@ -4,11 +4,12 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use peer_ring::security::Rights;
+use peer_ring_fronts::redis::work;
 use peer_ring_fronts::resp::flags::Flags;
 use peer_ring_fronts::{CommandSpec, Deferred, RedisCommand, Replies, Request, Value, glob};
 
-use super::beginning;
 use super::subscriber::RedisSubscriber;
+use super::{beginning, charged};
 use crate::hub::Hub;
 use crate::message::{Filter, Refusal, Space};
 use crate::node::PubSub;
@@ -96,7 +97,8 @@ impl RedisCommand for Publish {
 
     fn defer(&self, request: &Request) -> Result<Deferred, String> {
         let (space, topic, payload) = self.message(request).map_err(|it| it.1)?;
-        let count = self.pubsub.0.look(|hub| hub.receivers_of((space, topic, payload)));
+        let count =
+            self.pubsub.0.look(|hub| charged(hub, |hub| hub.receivers_of((space, topic, payload))));
         let reply = Value::Integer(count.map_err(|why| why.to_string())?.cast_signed());
         let (shared, topic, payload) =
             (Arc::clone(&self.pubsub.0), topic.to_vec(), payload.to_vec());
@@ -107,18 +109,29 @@ impl RedisCommand for Publish {
 
     fn serve<'a>(&'a self, requests: &'a [Request], mut replies: Replies<'a>) -> Served<'a> {
         Box::pin(async move {
-            let published = self.pubsub.0.with_room(|state| {
-                for request in requests {
-                    let count = self
-                        .message(request)
-                        .and_then(|message| Ok(state.service.publish(message, &mut state.out)?));
-                    match count {
-                        Ok(count) => replies.succeed(|writer| writer.integer(count.cast_signed())),
-                        Err(Refused(code, why)) => replies.refuse_as(code, why),
+            let mut rest = requests.iter();
+            while rest.len() > 0 {
+                let published = self.pubsub.0.with_room(|state| {
+                    for request in rest.by_ref() {
+                        let count = self.message(request).and_then(|message| {
+                            Ok(charged(&mut state.service, |hub| {
+                                hub.publish(message, &mut state.out)
+                            })?)
+                        });
+                        match count {
+                            Ok(count) => {
+                                replies.succeed(|writer| writer.integer(count.cast_signed()))
+                            }
+                            Err(Refused(code, why)) => replies.refuse_as(code, why),
+                        }
+                        if work::is_long() {
+                            break;
+                        }
                     }
-                }
-            });
-            published.await;
+                });
+                published.await;
+                work::give_way().await;
+            }
             if requests.iter().map(Request::frame_bytes).sum::<usize>() >= TURN_BYTES {
                 tokio::task::yield_now().await;
             }
@@ -191,17 +204,25 @@ impl RedisCommand for Inspect {
     }
 
     fn defer(&self, request: &Request) -> Result<Deferred, String> {
-        Ok(Deferred { reply: self.0.0.look(|hub| inspect(hub, request))?, effect: Box::new(|| ()) })
+        Ok(Deferred { reply: self.answer(request)?, effect: Box::new(|| ()) })
     }
 
     fn serve<'a>(&'a self, requests: &'a [Request], mut replies: Replies<'a>) -> Served<'a> {
-        for request in requests {
-            match self.0.0.look(|hub| inspect(hub, request)) {
-                Ok(reply) => replies.succeed(|writer| writer.value(&reply)),
-                Err(why) => replies.refuse(why),
+        Box::pin(async move {
+            for request in requests {
+                match self.answer(request) {
+                    Ok(reply) => replies.succeed(|writer| writer.value(&reply)),
+                    Err(why) => replies.refuse(why),
+                }
+                work::give_way().await;
             }
-        }
-        Box::pin(async {})
+        })
+    }
+}
+
+impl Inspect {
+    fn answer(&self, request: &Request) -> Result<Value, String> {
+        self.0.0.look(|hub| charged(hub, |hub| inspect(hub, request)))
     }
 }
 
@@ -216,7 +237,9 @@ fn inspect(hub: &Hub, request: &Request) -> Result<Value, String> {
             let pattern = request.get(2).unwrap_or(b"*");
             Filter::pattern(pattern).check().map_err(|why| why.to_string())?;
             let all = hub.interests(space, false).map(|(it, _)| it.name);
-            let all = glob::matching(pattern, all, |name| name, glob::COMPARISONS_MAX);
+            let mut left = glob::COMPARISONS_MAX;
+            let all = glob::matching(pattern, all, |name| name, &mut left);
+            work::charge((glob::COMPARISONS_MAX - left) / glob::COMPARISONS_A_STEP);
             Value::Array(
                 all.map_err(|why| why.to_string())?.iter().map(|name| bulk(name)).collect(),
             )

@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use futures::StreamExt;
+use peer_ring_fronts::redis::work;
 use peer_ring_kv::Namespace;
 use peer_ring_kv::fronts::{KeyspaceEvents, Pushes, Subscriber};
 use peer_ring_kv::history::{Event, Update};
@@ -159,6 +160,7 @@ impl Feed {
                 Ok(Some(Ok(WatchEvent::Update { update, .. }))) => {
                     self.notify(&update);
                     self.track(|tracker| tracker.note_update(&update.key));
+                    work::give_way().await;
                     tokio::task::consume_budget().await;
                     continue;
                 }

@@ -170,6 +170,18 @@ fn publishers_wait_a_second_for_a_peer_that_is_behind_and_then_its_backlog_is_bo
 }
 
 #[test]
+fn publishers_wait_for_a_peer_that_has_much_to_match() {
+    let (mut cluster, topic) = (Cluster::new(2, Settings::default()), "a".repeat(8_000));
+    let id = cluster.subscribe(1, &Filter::pattern(format!("*{}", "?".repeat(500))));
+    for is_held in [false, true] {
+        assert_eq!(cluster.publish(0, &topic, 1), Ok(1));
+        assert_eq!(cluster.hubs[0].holds_until(cluster.now).is_some(), is_held);
+    }
+    cluster.run(SECOND / 10);
+    assert_eq!((cluster.hubs[0].holds_until(cluster.now), cluster.take(1, id)), (None, vec![1, 1]));
+}
+
+#[test]
 fn publishers_wait_for_the_interests_of_a_peer_that_has_just_come() {
     let mut cluster = Cluster::new(2, Settings::default());
     assert!(cluster.hubs[0].holds_until(cluster.now).is_some());

@@ -132,12 +132,9 @@ fn listed<'a>(request: &Request, all: &'a [CommandSpec]) -> Result<Vec<&'a Comma
     }
     let wanted = request.get(4).unwrap_or_default().to_ascii_lowercase();
     match &option(3)[..] {
-        b"PATTERN" => Ok(glob::matching(
-            &wanted,
-            all,
-            |spec| spec.name.as_bytes(),
-            glob::NAME_COMPARISONS_MAX,
-        )?),
+        b"PATTERN" => Ok(glob::matching(&wanted, all, |spec| spec.name.as_bytes(), &mut {
+            glob::NAME_COMPARISONS_MAX
+        })?),
         b"ACLCAT" => Ok(commands_in(&wanted, all)),
         // No library is loaded as a module of Redis.
         b"MODULE" => Ok(Vec::new()),

@@ -21,6 +21,7 @@ pub use session::{NextAction, Session};
 
 use super::front::{ModuleCommand, RedisFront};
 use super::state::SessionState;
+use super::work::give_way;
 use crate::closing;
 use crate::listener::Accepted;
 use crate::resp::failure::fail;
@@ -284,6 +285,7 @@ impl<S: Session> Connection<S> {
                 }
             };
             self.session.flush();
+            give_way().await;
             if self.session.is_overfull() {
                 return Err(CloseReason::Dropped("it has too many pending replies"));
             }

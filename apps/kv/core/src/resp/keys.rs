@@ -116,7 +116,7 @@ impl KeySearch {
                 return Some(Listing::new(self.partitions, next, ANY_AT_ONCE));
             }
         };
-        let matching = glob::matching(pattern, keys, |key| key, glob::COMPARISONS_MAX);
+        let matching = glob::matching(pattern, keys, |key| key, &mut { glob::COMPARISONS_MAX });
         let refuse = |why: &TooCostly| Some(Problem::Refused(Refusal::from(*why).into()));
         for key in matching.inspect_err(|why| self.problem = refuse(why)).ok()? {
             self.held_bytes += key.len() + KEY_OVERHEAD_BYTES;

@@ -119,7 +119,7 @@ impl Scan {
         }
         let mut listed = self.listing.finish_under(self.ended_under.unwrap_or_default());
         if let Some(pattern) = &self.pattern {
-            match glob::matching(pattern, listed.keys, |key| key, glob::COMPARISONS_MAX) {
+            match glob::matching(pattern, listed.keys, |key| key, &mut { glob::COMPARISONS_MAX }) {
                 Ok(keys) => listed.keys = keys,
                 Err(why) => return Refusal::from(why).write(writer),
             }

@@ -2,6 +2,7 @@
 
 use peer_ring_fronts::class::Outcome;
 use peer_ring_fronts::redis::front::ModuleCommand;
+use peer_ring_fronts::redis::work;
 use peer_ring_fronts::resp::refusal::Refusal;
 use peer_ring_fronts::{Deferred, Request};
 use peer_ring_kv_core::resp::node::SessionNode;
@@ -46,6 +47,10 @@ impl<N: SessionNode> Session<N> {
     pub(super) fn defer(&self, at: usize, request: &Request) -> Result<Deferred, RequestRefusal> {
         let ModuleCommand { module, handler, .. } = &self.state.front.modules[at];
         self.state.access.check_module(module, handler.as_ref(), request)?;
+        if work::is_too_much() {
+            let why = "too much work at once: send fewer such commands in transactions and scripts";
+            return Err(Refusal::OfModule(why.to_owned()).into());
+        }
         Ok(handler.defer(request).map_err(Refusal::OfModule)?)
     }
 }
