@@ -17,8 +17,8 @@ use crate::redis::Value;
 pub(super) const PARSED_BYTES_A_STEP: u64 = 8;
 /// Encoding or decoding one value, besides its bytes.
 pub(super) const VALUE_STEPS: u64 = 2;
-/// A script gets a millisecond of CPU time for so many steps of its limit.
-const STEPS_A_MS: u64 = 12_500;
+/// A script gets a millisecond of CPU time for so many steps of its limit. Freeing its state may take as long again.
+const STEPS_A_MS: u64 = 20_000;
 
 #[derive(Default)]
 pub(super) struct Budget {
