@@ -16,7 +16,8 @@ use peer_ring_kv::fronts::{KeyspaceEvents, Module};
 
 use crate::hub::Hub;
 use crate::hub::service::NAME;
-use crate::node::PubSub;
+use crate::message::{Refusal, Space};
+use crate::node::{PubSub, Shared};
 
 impl PubSub {
     /// Its module, for [`serve_with`](peer_ring_kv::fronts::serve_with). `events` selects the keyspace
@@ -36,9 +37,18 @@ fn beginning(name: &[u8], is_pattern: bool) -> Vec<u8> {
     if is_pattern { glob::literal_start(name).0 } else { name.to_vec() }
 }
 
+impl Shared {
+    /// Publishes without waiting for a peer.
+    fn publish(&self, message: (Space, &[u8], &[u8])) -> Result<u64, Refusal> {
+        self.hub.call(|state, _| {
+            charged(&mut state.service, |hub| hub.publish(message, &mut state.out))
+        })
+    }
+}
+
 /// Calls the hub, and charges the calling task for its work.
 #[inline]
-pub(crate) fn charged<H: Deref<Target = Hub>, T>(mut hub: H, call: impl FnOnce(&mut H) -> T) -> T {
+fn charged<H: Deref<Target = Hub>, T>(mut hub: H, call: impl FnOnce(&mut H) -> T) -> T {
     let before = hub.comparisons();
     let result = call(&mut hub);
     work::charge((hub.comparisons() - before) / glob::COMPARISONS_A_STEP);

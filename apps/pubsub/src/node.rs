@@ -180,14 +180,6 @@ impl Shared {
         look(&self.hub.lock().service)
     }
 
-    /// Publishes without waiting for a peer.
-    #[cfg(feature = "fronts")]
-    pub fn publish(&self, message: (Space, &[u8], &[u8])) -> Result<u64, Refusal> {
-        self.hub.call(|state, _| {
-            crate::fronts::charged(&mut state.service, |hub| hub.publish(message, &mut state.out))
-        })
-    }
-
     /// Calls the hub, once no peer holds publishers up.
     pub async fn with_room<T>(&self, mut publish: impl FnMut(&mut Hosted<Hub, Clients>) -> T) -> T {
         let published = self.hub.retry(|state, now| match state.service.holds_until(now) {
