@@ -101,7 +101,8 @@ impl Proposer {
     /// Takes commands from the queue, and answers those that have run before.
     pub(super) fn begin_batch(&mut self, cx: &mut Context<'_>) {
         self.term().long_replies.take_if(|it| it.are_overdue(cx.now.tick));
-        while self.taken.len() < COMMANDS_MAX
+        let mut copies = Vec::new();
+        while self.taken.len() + copies.len() < COMMANDS_MAX
             && let Some(waiting) = pop_and_rewind(&mut self.queue)
         {
             let taken = Taken { waiting, reply: Bytes::new(), expired: Wall(0) };
@@ -116,10 +117,11 @@ impl Proposer {
                     kept.and_then(|(all, it)| all.get(it))
                         .map_or(Outcome::Unknown, Outcome::Replied)
                 }
-                // It has come by two ways. The second copy will find the receipt of the first.
+                // It has come by two ways. The second copy will find the receipt of the first. The batch goes on, since
+                // a rival may leave this ballot no other, and each command left behind would take a detour too.
                 _ if taken.ticket().is_some_and(|it| self.has_taken(it)) => {
-                    self.queue.push_front(taken.waiting);
-                    break;
+                    copies.push(taken.waiting);
+                    continue;
                 }
                 Seen::Never | Seen::Replied(_) => {
                     self.taken.push(taken);
@@ -129,6 +131,7 @@ impl Proposer {
             reached(Mark::ChangeRanBefore);
             cx.out.push(Out::Ended { id: taken.waiting.id, outcome, was_proposed: true });
         }
+        copies.into_iter().rev().for_each(|it| self.queue.push_front(it));
         if !self.checked.is_empty() {
             self.checked.clear();
         }

@@ -436,6 +436,24 @@ fn so_does_one_whose_disk_gives_no_values() {
 }
 
 #[test]
+fn a_second_copy_of_a_command_does_not_end_the_batch() {
+    let (mut batches, mut ends) = (Vec::new(), Vec::new());
+    drive(&[1, 1, 2, 2, 3], |asked| {
+        match &asked {
+            Asked::Compute => {
+                let results = [(); 3].map(|()| ran(0, 0)).into_iter().collect();
+                return computed(Computed { results, ..Computed::default() });
+            }
+            Asked::Propose(_, batch, true) => batches.push(batch.receipts.len()),
+            Asked::Ended(number, _) => ends.push(*number),
+            _ => {}
+        }
+        asked.granted()
+    });
+    assert_eq!((batches, ends), (vec![0, 3], vec![1, 2, 3, 1, 2]));
+}
+
+#[test]
 fn a_proposer_that_was_outbid_while_idle_takes_a_new_ballot_for_its_command() {
     let outbid_at = |times: &[u32]| {
         let mut computes = 0;
