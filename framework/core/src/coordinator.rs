@@ -506,7 +506,7 @@ impl Actor for Coordinator {
             In::TaskDone { id, result } => {
                 self.tell_proposers(now, proposers::In::TaskDone { id, result });
             }
-            In::TaskGoesOn { id } => self.task_goes_on(now, id, out),
+            In::TaskGoesOn { id } => self.say_at_work(now, id, out),
             In::Settle { partition, n } => self.settle_register(now, (partition, n), out),
             In::Evicted { partition, records } => self.share_evictions(partition, &records, out),
             In::Undelivered { to, id, may_have_arrived } => {

@@ -54,3 +54,17 @@ fn five_hundred_seeds_are_silent() {
     let report = said(&["100", "500", "--report"]);
     assert_eq!((&*report[0], &*report[2]), ("500", "-"), "{report:?}");
 }
+
+#[test]
+#[ignore = "it takes a minute; .ci/long runs it"]
+fn a_contest_between_owners_with_slow_disks_ends() {
+    let bank = bank::subject();
+    let text = std::fs::read_to_string(kept("regressions/detours-keep-a-contest-alive")).unwrap();
+    let slower = text.replace("disks 100us to 50ms", "disks 100us to 80ms");
+    assert_ne!(slower, text);
+    for seed in 1..=60 {
+        let text = slower.replace("seed 18715", &format!("seed {seed}"));
+        let plan = schedule::read(&bank, &text).unwrap().plan;
+        assert_eq!(run::run(&bank, &plan).violation, None, "seed {seed}");
+    }
+}

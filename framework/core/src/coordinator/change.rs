@@ -280,6 +280,7 @@ impl Coordinator {
                 out.push(Out::Missed { partition, owner })
             }
             proposers::Out::Prepared => self.counters.ballots += 1,
+            proposers::Out::AtWork { id } => self.say_at_work(now, id, out),
             proposers::Out::Decided { id, partition, replicas, tally, has_writes } => {
                 self.counters.batches += u64::from(has_writes);
                 self.unconfirmed.written(now, id, (partition, &replicas, None), tally, out);

@@ -213,7 +213,7 @@ impl Proposer {
     }
 
     /// The commands that have not ended.
-    pub fn commands(&self) -> impl Iterator<Item = RequestId> {
+    pub fn commands(&self) -> impl DoubleEndedIterator<Item = RequestId> {
         self.taken.iter().map(|it| &it.waiting).chain(&self.queue).map(|it| it.id)
     }
 
@@ -267,7 +267,10 @@ impl Proposer {
                 self.rivalry.wait(cx.now.tick);
                 match self.rivalry.has_waited(cx.now.tick, cx.patience, self.round_trip) {
                     true => self.resign(&Outcome::Early, cx),
-                    false => self.begin_yield(cx),
+                    false => {
+                        self.begin_yield(cx);
+                        self.say_at_work(cx);
+                    }
                 }
             }
             Ok(TaskResult::Computed(computed)) => self.computed(computed, cx),
@@ -340,6 +343,12 @@ impl Proposer {
         }
     }
 
+    /// A wait for a rival and a start outlast the senders' patience. Their detours would give the rival its next commands, and
+    /// the contest would not end.
+    fn say_at_work(&self, cx: &mut Context<'_>) {
+        self.round.iter().for_each(|round| cx.out.push(Out::AtWork { id: round.id }));
+    }
+
     /// Gives up the ballot, and ends all commands with `outcome`.
     pub fn resign(&mut self, outcome: &Outcome, cx: &mut Context<'_>) {
         self.end_term(cx.now.tick);
@@ -403,6 +412,7 @@ impl Proposer {
                     }
                     None => self.propose_nothing(cx),
                 }
+                self.say_at_work(cx);
             }
             Phase::Check(checking) => self.checked(*checking, cx),
             Phase::Propose(slot, ref batch) => self.decide(&round, slot, batch, cx),

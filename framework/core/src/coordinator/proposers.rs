@@ -97,6 +97,8 @@ pub(super) enum Out {
     Missed { partition: PartitionId, owner: Seat },
     /// A ballot is prepared.
     Prepared,
+    /// The proposer of the round `id` is on its way to its commands.
+    AtWork { id: RequestId },
     /// A batch with writes is decided, or the one after it. The acceptors that are open in `tally` may still answer `id`.
     Decided {
         id: RequestId,
@@ -172,7 +174,7 @@ impl Proposers {
     }
 
     /// The commands that wait for the round `id`, or behind it.
-    pub fn waiting_for(&self, id: RequestId) -> impl Iterator<Item = RequestId> {
+    pub fn waiting_for(&self, id: RequestId) -> impl DoubleEndedIterator<Item = RequestId> {
         let proposer = self.rounds.get(&id).and_then(|register| self.proposers.get(register));
         proposer.into_iter().flat_map(Proposer::commands)
     }

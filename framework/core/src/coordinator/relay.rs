@@ -373,11 +373,12 @@ impl Coordinator {
         }
     }
 
-    /// Tells the peers whose changes wait for the proposer's task `id` that it makes progress.
-    pub(super) fn task_goes_on(&mut self, now: Now, id: RequestId, out: &mut Outbox<Out>) {
+    /// Tells the peers whose changes wait for the proposer's round `id` that it makes progress.
+    pub(super) fn say_at_work(&mut self, now: Now, id: RequestId, out: &mut Outbox<Out>) {
         self.build_ops();
         let mut told = SmallVec::<[Seat; 8]>::new();
-        for op in self.proposers.waiting_for(id).filter_map(|id| self.ops.get(&id)) {
+        // A peer heeds only what it waits for, and an old change may have ended on a detour.
+        for op in self.proposers.waiting_for(id).rev().filter_map(|id| self.ops.get(&id)) {
             if let Client::Peer(to, id) = op.client
                 && !told.contains(&to)
             {

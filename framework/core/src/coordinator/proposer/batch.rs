@@ -95,14 +95,21 @@ impl Taken {
     fn ticket(&self) -> Option<Ticket> {
         self.waiting.change.as_ref().map(|(ticket, _)| *ticket)
     }
+
+    fn is_of_backup(&self) -> bool {
+        self.waiting.change.as_ref().is_some_and(|(_, command)| command.app == crate::backup::APP)
+    }
 }
 
 impl Proposer {
     /// Takes commands from the queue, and answers those that have run before.
+    ///
+    /// What would cut the batch short is put off. A rival may leave this ballot no other batch, and each command left behind
+    /// would take a detour to that rival.
     pub(super) fn begin_batch(&mut self, cx: &mut Context<'_>) {
         self.term().long_replies.take_if(|it| it.are_overdue(cx.now.tick));
-        let mut copies = Vec::new();
-        while self.taken.len() + copies.len() < COMMANDS_MAX
+        let mut put_off = Vec::new();
+        while self.taken.len() + put_off.len() < COMMANDS_MAX
             && let Some(waiting) = pop_and_rewind(&mut self.queue)
         {
             let taken = Taken { waiting, reply: Bytes::new(), expired: Wall(0) };
@@ -117,10 +124,9 @@ impl Proposer {
                     kept.and_then(|(all, it)| all.get(it))
                         .map_or(Outcome::Unknown, Outcome::Replied)
                 }
-                // It has come by two ways. The second copy will find the receipt of the first. The batch goes on, since
-                // a rival may leave this ballot no other, and each command left behind would take a detour too.
+                // It has come by two ways. The second copy will find the receipt of the first.
                 _ if taken.ticket().is_some_and(|it| self.has_taken(it)) => {
-                    copies.push(taken.waiting);
+                    put_off.push(taken.waiting);
                     continue;
                 }
                 Seen::Never | Seen::Replied(_) => {
@@ -131,7 +137,11 @@ impl Proposer {
             reached(Mark::ChangeRanBefore);
             cx.out.push(Out::Ended { id: taken.waiting.id, outcome, was_proposed: true });
         }
-        copies.into_iter().rev().for_each(|it| self.queue.push_front(it));
+        // A backup's command ends a batch that has written, or that lacks values.
+        if self.term().slot.is_first() && !self.taken.iter().all(Taken::is_of_backup) {
+            put_off.extend(self.taken.extract_if(.., |it| it.is_of_backup()).map(|it| it.waiting));
+        }
+        put_off.into_iter().rev().for_each(|it| self.queue.push_front(it));
         if !self.checked.is_empty() {
             self.checked.clear();
         }
