@@ -117,10 +117,13 @@ impl Tables {
         let read = read.ok_or_else(|| unreadable("a newer release wrote"))?;
         let has_gap = read.skips
             || !read.is_whole && log::has_frame_after(&fs::read(file).map_err(io)?, read.last);
-        let mut others = 1..count;
+        // A large frame is in memory as a whole anyway, and may have entries of every slice.
+        let step = stretches.longest().div_ceil(SLICE_BYTES).max(1);
+        let mut others = (1..count).step_by(step.try_into().unwrap_or(usize::MAX));
         let next = |slice: &mut Slice| match others.next() {
             Some(index) => {
-                match slice.read_later((index, count), &opened, &stretches).map_err(io)? {
+                let indices = index..count.min(index + step);
+                match slice.read_later((indices, count), &opened, &stretches).map_err(io)? {
                     true => Ok(true),
                     false => Err(unreadable("the disk gives different contents for")),
                 }

@@ -140,6 +140,15 @@ fn what_is_cleared_is_gone_and_what_comes_after_it_is_not() {
 
 #[test]
 fn a_log_that_is_merged_in_slices_has_the_same_effect() {
+    merge_in_slices(32);
+}
+
+#[test]
+fn so_has_one_with_a_frame_that_is_larger_than_a_slice() {
+    merge_in_slices(256);
+}
+
+fn merge_in_slices(large_in_a_frame: usize) {
     let folder = tempfile::tempdir().unwrap();
     let each =
         |key: &str, value: &str| Vec::from_iter((0..256).map(|it| record(it, key, Some(value))));
@@ -148,17 +157,17 @@ fn a_log_that_is_merged_in_slices_has_the_same_effect() {
     drop(first);
     // There are three slices. The bounds between them lie within the partitions 85 and 170.
     let (keeper, numbers) = keeper(folder.path(), Durability::Never);
-    keep(&keeper, &numbers, 1, each("large", &"x".repeat(80_000)));
+    let mut number = 0;
+    let mut keep_next = |changes| {
+        number += 1;
+        keep(&keeper, &numbers, number, changes);
+    };
+    each("large", &"x".repeat(80_000)).chunks(large_in_a_frame).for_each(|it| keep_next(it.into()));
     let cleared = [0, 84, 85, 86, 170, 255];
-    keep(&keeper, &numbers, 2, cleared.map(|it| Change::Cleared(PartitionId(it))).into());
+    keep_next(cleared.map(|it| Change::Cleared(PartitionId(it))).into());
     let places = Vec::from_iter((0..256).map(|it| (PartitionId(it), PLACE)));
-    keep(
-        &keeper,
-        &numbers,
-        3,
-        places.iter().map(|(it, place)| Change::Place(*it, *place)).collect(),
-    );
-    keep(&keeper, &numbers, 4, each("again", "2"));
+    keep_next(places.iter().map(|(it, place)| Change::Place(*it, *place)).collect());
+    keep_next(each("again", "2"));
     drop(keeper);
     let database = open(folder.path());
     for partition in 0..256 {

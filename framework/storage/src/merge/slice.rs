@@ -49,7 +49,7 @@ impl Slice {
         (file, written): (&File, u64),
         stretches: &mut Stretches,
     ) -> io::Result<Option<LogReadResult>> {
-        self.restart(0, count);
+        self.restart(0..1, count);
         log::read(BufReader::with_capacity(READ_BYTES, file), written, |frame, entry| {
             let index = (position(entry.key).unwrap_or(0) / width(count)).min(count - 1);
             stretches.add(frame, (entry.kind != LogEntryKind::Cleared).then_some(index));
@@ -57,16 +57,16 @@ impl Slice {
         })
     }
 
-    /// Makes it the later slice `index`. Returns whether the file still has all the frames of its stretches.
+    /// Makes it the later slices `indices`, as one. Returns whether the file still has all the frames of its stretches.
     pub fn read_later(
         &mut self,
-        (index, count): (u64, u64),
+        (indices, count): (Range<u64>, u64),
         mut file: &File,
         stretches: &Stretches,
     ) -> io::Result<bool> {
-        self.restart(index, count);
+        self.restart(indices.clone(), count);
         let mut bytes = Vec::new();
-        for Range { start, end } in stretches.of(index) {
+        for Range { start, end } in stretches.of(indices) {
             bytes.resize(usize::try_from(end - start).map_err(io::Error::other)?, 0);
             file.seek(SeekFrom::Start(start))?;
             file.read_exact(&mut bytes)?;
@@ -77,9 +77,9 @@ impl Slice {
         Ok(true)
     }
 
-    fn restart(&mut self, index: u64, count: u64) {
-        self.begin = width(count) * index;
-        self.end = (index + 1 < count).then(|| width(count) * (index + 1));
+    fn restart(&mut self, indices: Range<u64>, count: u64) {
+        self.begin = width(count) * indices.start;
+        self.end = (indices.end < count).then(|| width(count) * indices.end);
         (self.places, self.cleared) = Default::default();
         self.bytes.clear();
         self.records.clear();

@@ -26,9 +26,15 @@ impl Stretches {
         self.0.push((frame, bits));
     }
 
-    /// The stretches that have all entries of `slice`.
-    pub fn of(&self, slice: u64) -> impl Iterator<Item = Range<u64>> {
-        self.0.iter().filter(move |(_, bits)| bits & bit(slice) != 0).map(|(at, _)| at.clone())
+    /// The stretches that have all entries of `slices`.
+    pub fn of(&self, slices: Range<u64>) -> impl Iterator<Item = Range<u64>> {
+        let wanted = slices.fold(0, |bits, slice| bits | bit(slice));
+        self.0.iter().filter(move |(_, bits)| bits & wanted != 0).map(|(at, _)| at.clone())
+    }
+
+    /// The size of the longest stretch.
+    pub fn longest(&self) -> u64 {
+        self.0.iter().map(|(at, _)| at.end - at.start).max().unwrap_or(0)
     }
 }
 
@@ -43,7 +49,7 @@ mod tests {
     fn of(entries: &[(Range<u64>, Option<u64>)], slice: u64) -> Vec<(u64, u64)> {
         let mut stretches = Stretches::default();
         entries.iter().for_each(|(frame, slice)| stretches.add(frame.clone(), *slice));
-        stretches.of(slice).map(|it| (it.start, it.end)).collect()
+        stretches.of(slice..slice + 1).map(|it| (it.start, it.end)).collect()
     }
 
     #[test]
