@@ -21,7 +21,7 @@ pub use session::{NextAction, Session};
 
 use super::front::{ModuleCommand, RedisFront};
 use super::state::SessionState;
-use super::work::give_way;
+use super::work::{self, Traffic, give_way};
 use crate::closing;
 use crate::listener::Accepted;
 use crate::resp::failure::fail;
@@ -122,6 +122,7 @@ pub struct Connection<S: Session> {
     output_peak_bytes: usize,
     bytes_in: usize,
     bytes_out: usize,
+    traffic: Traffic,
 }
 
 /// Why a [wait](Connection::wait) has ended.
@@ -206,6 +207,7 @@ impl<S: Session> Connection<S> {
             ends_at: None,
             bytes_in: 0,
             bytes_out: 0,
+            traffic: Traffic::default(),
         }
     }
 
@@ -262,6 +264,7 @@ impl<S: Session> Connection<S> {
 
     /// Handles responses, starts buffered requests, and sends ready replies.
     async fn turn(&mut self) -> Result<(), CloseReason> {
+        work::begin();
         self.session.take_answers();
         let (is_open, is_idle) = (self.phase == ConnectionPhase::Open, self.session.is_idle());
         if self.session.state_mut().write_pushes(is_open, is_idle).map_err(CloseReason::Dropped)? {
@@ -301,7 +304,11 @@ impl<S: Session> Connection<S> {
         }
         self.session.state_mut().tally.flush(&self.front.metrics);
         self.front.metrics.bytes(self.bytes_in, self.bytes_out);
+        let is_much = self.traffic.add(self.bytes_in, self.bytes_out);
         (self.bytes_in, self.bytes_out) = (0, 0);
+        if is_much {
+            tokio::task::yield_now().await;
+        }
         Ok(())
     }
 

@@ -1,4 +1,4 @@
-//! The [steps](peer_ring_core::work) that a connection's task takes for modules before it yields.
+//! What a connection's task does before it yields: [steps](peer_ring_core::work) for modules, and bytes for its socket.
 //!
 //! A module's command runs on the connection's thread, and a pipeline, a transaction or a script may bring thousands.
 
@@ -9,8 +9,19 @@ use peer_ring_core::work::STEPS_MAX;
 /// A few milliseconds.
 const STEPS_BEFORE_YIELDING: u64 = 50_000;
 
+/// Otherwise each of hundreds of subscribers would fill its socket, which takes megabytes, while other clients wait.
+const BYTES_BEFORE_YIELDING: usize = 512 << 10;
+/// Input counts so many times, so that subscribers keep up with a publisher on their thread.
+const INPUT_WEIGHT: usize = 4;
+
 thread_local! {
     static STEPS: Cell<u64> = const { Cell::new(0) };
+}
+
+/// Forgets the count of a task that has ended in the middle of a turn.
+#[inline]
+pub(super) fn begin() {
+    STEPS.set(0);
 }
 
 /// Counts steps. The task must call [`give_way`] before it waits for more input.
@@ -37,5 +48,22 @@ pub fn is_too_much() -> bool {
 pub async fn give_way() {
     if STEPS.take() > STEPS_BEFORE_YIELDING {
         tokio::task::yield_now().await;
+    }
+}
+
+/// The bytes that a connection has moved since it last yielded for them.
+#[derive(Default)]
+pub(super) struct Traffic(usize);
+
+impl Traffic {
+    /// Counts a turn, and returns whether the task must yield.
+    #[inline]
+    pub fn add(&mut self, bytes_in: usize, bytes_out: usize) -> bool {
+        self.0 += INPUT_WEIGHT * bytes_in + bytes_out;
+        let is_much = self.0 >= BYTES_BEFORE_YIELDING;
+        if is_much {
+            self.0 = 0;
+        }
+        is_much
     }
 }
