@@ -30,8 +30,8 @@ pub const KEY_BYTES_MAX: usize = 1_024;
 const STRIPES: usize = 64;
 /// The most holders in a map. The owners decide on every hit of a further key.
 const HOLDERS_MAX: usize = 2_048;
-/// The most commands that one caller has in flight.
-const IN_FLIGHT_MAX: usize = 1_024;
+/// The most commands that one caller has in flight. Dozens of callers then leave room in `requests.inflight_max`.
+const IN_FLIGHT_MAX: usize = 256;
 /// A shadow admits a hit in any case, so it must not hold it up for long.
 const SHADOW_TIMEOUT: Duration = Duration::from_millis(250);
 const TICK_EVERY: Duration = Duration::from_millis(200);
