@@ -14,6 +14,9 @@ pub(crate) const COMMAND: u64 = 8;
 /// Carrying and parsing one word of a command.
 pub(crate) const WORD: u64 = 6;
 
+/// Keeping a collection open for a union, an intersection or a difference.
+pub(crate) const INPUT: u64 = 32;
+
 /// Merging a member into a union, an intersection or a difference.
 pub(crate) const MERGE: u64 = 12;
 

@@ -1,6 +1,5 @@
 //! Unions, intersections and differences of sets and of sorted sets.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::members::size;
@@ -100,7 +99,7 @@ impl<'s> Call<'s> {
         let mut inputs = keys.clone().map(|at| self.input(at)).collect::<Result<Vec<_>>>()?;
         let options =
             early.map_or_else(|| self.options(keys.end, &mut inputs, (operation, usage)), Ok)?;
-        let mut members = Vec::from_iter(self.evaluate(operation, inputs, options.join)?);
+        let mut members = self.evaluate(operation, inputs, options.join)?;
         match usage {
             Use::Counted if options.limit > 0 => Ok(options.limit.min(members.len() as u64).into()),
             Use::Counted => Ok(Value::count(members.len())),
@@ -157,6 +156,7 @@ impl<'s> Call<'s> {
             }
             opened => (opened?, self.kind),
         };
+        set.charge(crate::steps::INPUT);
         Ok(Input { set, kind, weight: 1.0 })
     }
 
@@ -197,17 +197,17 @@ impl<'s> Call<'s> {
         Ok(options)
     }
 
-    /// An intersection reads only its smallest input as a whole, and a difference only its first.
+    /// The members, in order. An intersection reads only its smallest input as a whole, and a difference only its first.
     fn evaluate(
         self,
         operation: Operation,
         mut inputs: Vec<Input<'_>>,
         join: fn(f64, f64) -> f64,
-    ) -> Result<BTreeMap<Vec<u8>, f64>> {
+    ) -> Result<Vec<(Vec<u8>, f64)>> {
         if operation != Operation::Difference {
             inputs.sort_by_key(|input| size(&input.set, input.kind));
         }
-        let (mut result, mut bytes) = (BTreeMap::new(), 0);
+        let (mut result, mut bytes) = (Vec::new(), 0);
         let (whole, probed) =
             inputs.split_at_mut(if operation == Operation::Union { 0 } else { 1 });
         let (whole, probed) = if whole.is_empty() { (probed, whole) } else { (whole, probed) };
@@ -226,9 +226,18 @@ impl<'s> Call<'s> {
                 bytes += key.len() as u64;
                 input.set.check_read(bytes)?;
                 input.set.charge(crate::steps::MERGE);
-                result.entry(member).and_modify(|sum| *sum = join(*sum, score)).or_insert(score);
+                result.push((member, score));
             }
         }
+        // The sort is stable, so scores are joined in the order of the inputs.
+        result.sort_by(|one, other| one.0.cmp(&other.0));
+        result.dedup_by(|(member, score), (kept, sum)| {
+            let is_same = member == kept;
+            if is_same {
+                *sum = join(*sum, *score);
+            }
+            is_same
+        });
         Ok(result)
     }
 }
