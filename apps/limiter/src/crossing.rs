@@ -44,8 +44,8 @@ pub(crate) fn again(command: &Command, answers: &[Answer], found: &Answer) -> Op
     }
     let both = command.actions.iter().zip(answers);
     let cost = both.map(|((_, action), answer)| charged(action, answer)).sum();
-    // There is no room for a second copy.
-    let once = form(limit, limit.has_log(), 2 * used - 1);
+    // Only one command is the first to charge an empty record. Any other copies only if the record is still empty.
+    let once = form(limit, limit.has_log(), if cost > 0 { COUNT_MAX } else { used });
     let mut actions: SmallVec<_> =
         [(limit.clone(), Action::Refund { cost }), (once, Action::hit(used))].into_iter().collect();
     actions.extend(command.actions.iter().map(|(limit, action)| match action {
@@ -70,5 +70,39 @@ fn charged(action: &Action, answer: &Answer) -> u64 {
     match action {
         Action::Hit { cost, .. } if !answer.decision.is_over => *cost,
         _ => 0,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use peer_ring_core::actor::Wall;
+
+    use super::*;
+    use crate::budget::Budget;
+    use crate::limit::tests::parse;
+
+    /// What is left of 200 if the log has 2. Commands of these `costs` all run before the first of them has looked.
+    fn left_after(costs: &[u64]) -> u64 {
+        let limit = parse("algorithm=sliding-window limit=200 period=1h").unwrap();
+        let hit = |cost| Command::new(Bytes::from_static(b"wk"), limit.clone(), Action::hit(cost));
+        let mut budget = Budget::new(&limit);
+        let mut run = |command: &Command| {
+            let apply = |(limit, action): &(Limit, Action)| budget.apply(limit, action, Wall(9)).0;
+            Vec::from_iter(command.actions.iter().map(apply))
+        };
+        let mut found = Answer::default();
+        found.decision.remaining = COUNT_MAX - 2;
+        let ran = Vec::from_iter(costs.iter().map(|cost| (hit(*cost), run(&hit(*cost)))));
+        for (command, answers) in ran.iter().filter(|(it, ran)| look_after(it, ran).is_some()) {
+            run(&again(command, answers, &found).unwrap());
+        }
+        run(&hit(0))[0].decision.remaining
+    }
+
+    #[test]
+    fn the_use_is_copied_once_whatever_comes_in_between() {
+        for costs in [&[1][..], &[0], &[0, 0], &[1, 1, 1, 5], &[0, 1], &[0, 0, 7, 1, 0]] {
+            assert_eq!(left_after(costs), 198 - costs.iter().sum::<u64>(), "{costs:?}");
+        }
     }
 }
