@@ -249,6 +249,7 @@ def cases(store: Store) -> Iterator[Case]:
 
         return run
 
+    transactions = [f"MULTI;INCR,k{at};PUBLISH,{'a' * 8_000},m;...3;EXEC" for at in range(200)]
     for crowded in [
         ("S", "GET $S", 200, 1, "PING"),
         ("S", "GETRANGE $S 0 #n", 200, 10 << 20, "PING"),
@@ -260,5 +261,6 @@ def cases(store: Store) -> Iterator[Case]:
         ("", "PSUBSCRIBE *a*a*a*b%...", 20, 1_000, "PUBLISH," + "a" * 8_000 + ",m;...100"),
         ("", "PSUBSCRIBE *" + "?" * 900 + "b", 1, 1, "PUBLISH," + "a" * 8_000 + ",m;...300"),
         ("", "PSUBSCRIBE *" + "?" * 900 + "b", 1, 1, "MULTI;PUBLISH," + "a" * 8_000 + ",m;...300;EXEC"),
+        ("", "PSUBSCRIBE *" + "?" * 900 + "c", 1, 1, ";".join(transactions)),
     ]:
         yield Case(f"{crowded[2]} clients: {crowded[1]}", functools.partial(crowd, *crowded), has_many=True)
