@@ -296,6 +296,12 @@ impl Proposer {
             Response::Voted(voted) => voted.vote,
             Response::Applied if is_current => return self.agree(index, cx),
             Response::Refused(refusal) if index == self.own => {
+                // Its disk gives no values for its promise, and the prepare has stopped the other owners.
+                let is_preparing =
+                    matches!(self.round, Some(Round { phase: Phase::Prepare(..), .. }));
+                if refusal == Refusal::Overloaded && is_preparing && self.replicas.len() > 1 {
+                    self.rivalry.miss(cx.now.tick);
+                }
                 return self.resign_upon(refusal, cx);
             }
             Response::Refused(refusal) => return self.refused(index, refusal, cx),

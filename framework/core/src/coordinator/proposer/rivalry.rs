@@ -2,7 +2,7 @@
 //!
 //! If each outbid the other at once, neither would ever decide a command. But an owner with a bad link may start again and
 //! again. So a proposer outbids it after a while, unless it was itself outbid a moment ago. And a proposer that cannot reach
-//! owners that are up rests between its ballots, since each prepare that gets through stops a proposer that works.
+//! owners that are up, or read its own disk, rests between its ballots: each prepare that gets through stops a proposer that works.
 
 use std::time::Duration;
 
@@ -42,7 +42,7 @@ impl Rivalry {
         self.yields_until = now + YIELDS_FOR;
     }
 
-    /// Notes that a round has failed because its requests did not reach owners that are up.
+    /// Notes that a round has failed because its requests did not reach owners that are up, or its disk has failed.
     pub fn miss(&mut self, now: Instant) {
         let (last, end) = self.rest;
         let rest = if now.since(end) < REST_GAP_MAX { last * 2 } else { Duration::ZERO };

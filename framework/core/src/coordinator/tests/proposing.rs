@@ -52,6 +52,7 @@ enum Given {
     Task(Result<TaskResult, Refusal>),
     Vote(Vote),
     Applied,
+    Refused(Refusal),
     /// The request reaches no other owner.
     Undelivered,
     Command(u64),
@@ -159,6 +160,7 @@ fn drive_in(
                 Given::Task(result) => In::TaskDone { id, result: result.map(Box::new) },
                 Given::Vote(vote) => answer(Response::Voted(Voted { partition, n, vote }.into())),
                 Given::Applied => answer(Response::Applied),
+                Given::Refused(refusal) => answer(Response::Refused(refusal)),
                 Given::Undelivered if from != own => In::Undelivered { to: from, id },
                 Given::Command(number) => submit(number),
                 Given::View(view) => In::View(view),
@@ -510,6 +512,20 @@ fn a_proposer_rests_only_if_the_owners_that_it_cannot_reach_are_up() {
         });
         assert_eq!(ballots, expected, "{state:?}");
     }
+}
+
+#[test]
+fn a_proposer_rests_if_its_disk_gives_nothing_for_its_promise() {
+    let mut ballots = 0;
+    drive(&[1], |asked| {
+        ballots += u32::from(matches!(asked, Asked::Volunteer));
+        match asked {
+            Asked::Prepare => Given::Refused(Refusal::Overloaded),
+            Asked::Ended(1, _) => Given::Command(2),
+            _ => asked.granted(),
+        }
+    });
+    assert_eq!(ballots, 1);
 }
 
 #[test]
