@@ -144,6 +144,11 @@ impl Settlement {
     pub(crate) const fn undoing(at: Wall, cost: u64) -> Self {
         Self { ticket: Ticket { at, serial: 0 }, used: cost }
     }
+
+    /// The notice of what a sliding window's other record has `used`. A record takes one in a period.
+    pub(crate) const fn copying(used: u64) -> Self {
+        Self { ticket: Ticket { at: Wall(0), serial: u64::MAX }, used }
+    }
 }
 
 impl Command {

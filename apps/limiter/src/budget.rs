@@ -33,7 +33,7 @@ pub struct Budget {
     shares: Vec<OpenShare>,
 }
 
-/// One with the serial zero has no amount, and marks that costs come late.
+/// Two have no amount. The serial zero marks that costs come late, and the highest that a use has been copied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct OpenShare {
     ticket: Ticket,
@@ -160,6 +160,17 @@ impl Budget {
         is_new
     }
 
+    /// Counts the use of a sliding window's other record, unless it has been counted. Returns whether it has done so.
+    fn take_copy(&mut self, limit: &Limit, &Settlement { ticket, used }: &Settlement) -> bool {
+        let is_first = self.shares.iter().all(|it| it.ticket != ticket);
+        if is_first {
+            let until = self.now + limit.period_ms();
+            self.shares.push(OpenShare { ticket, amount: 0, is_paid: false, until });
+            self.meter.charge(limit, self.now, used, 0);
+        }
+        is_first
+    }
+
     /// Opens a share of up to `want`. It leaves half of what is free to other nodes.
     fn share(&mut self, limit: &Limit, want: u64) -> Option<Share> {
         let open: u64 = self.shares.iter().map(|share| share.amount).sum();
@@ -191,6 +202,10 @@ impl Budget {
         for settlement @ Settlement { ticket, used } in settled {
             if ticket.serial == 0 {
                 has_changed |= self.take_notice(limit, settlement);
+                continue;
+            }
+            if *settlement == Settlement::copying(*used) {
+                has_changed |= self.take_copy(limit, settlement);
                 continue;
             }
             let Some(place) = self.shares.iter().position(|it| it.ticket == *ticket) else {

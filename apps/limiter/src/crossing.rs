@@ -6,14 +6,8 @@
 use bytes::Bytes;
 use smallvec::SmallVec;
 
-use crate::app::{Action, Answer, Command};
+use crate::app::{Action, Answer, Command, Settlement};
 use crate::limit::{Algorithm, COUNT_MAX, LOG_MAX, Limit, Mode};
-
-/// A limit under which the record of this form has room for `burst`. As a shadow, it is not waited for long.
-fn form(limit: &Limit, has_log: bool, burst: u64) -> Limit {
-    let count = LOG_MAX + u64::from(!has_log);
-    Limit { count, burst, mode: Mode::Exact, slack: 0, is_shadow: true, ..limit.clone() }
-}
 
 /// An action on the other form of a budget, if it has one.
 pub(crate) fn at_other_form(budget: &Bytes, limit: &Limit, action: Action) -> Option<Command> {
@@ -22,7 +16,11 @@ pub(crate) fn at_other_form(budget: &Bytes, limit: &Limit, action: Action) -> Op
     }
     let mut name = budget.to_vec();
     name[0] ^= b'l' ^ b'w';
-    Some(Command::new(name.into(), form(limit, !limit.has_log(), COUNT_MAX), action))
+    let (count, burst) = (LOG_MAX + u64::from(limit.has_log()), COUNT_MAX);
+    // As a shadow, it is not waited for long.
+    let other =
+        Limit { count, burst, mode: Mode::Exact, slack: 0, is_shadow: true, ..limit.clone() };
+    Some(Command::new(name.into(), other, action))
 }
 
 /// The look at the other form, if `command` has found its own empty.
@@ -44,10 +42,8 @@ pub(crate) fn again(command: &Command, answers: &[Answer], found: &Answer) -> Op
     }
     let both = command.actions.iter().zip(answers);
     let cost = both.map(|((_, action), answer)| charged(action, answer)).sum();
-    // Only one command is the first to charge an empty record. Any other copies only if the record is still empty.
-    let once = form(limit, limit.has_log(), if cost > 0 { COUNT_MAX } else { used });
-    let mut actions: SmallVec<_> =
-        [(limit.clone(), Action::Refund { cost }), (once, Action::hit(used))].into_iter().collect();
+    let first = [Action::Refund { cost }, Action::Settle(vec![Settlement::copying(used)])];
+    let mut actions = SmallVec::from_iter(first.map(|action| (limit.clone(), action)));
     actions.extend(command.actions.iter().map(|(limit, action)| match action {
         Action::Hit { cost, .. } => (limit.clone(), Action::hit(*cost)),
         other => (limit.clone(), Action::Peek { cost: cost_of(other).unwrap_or(0) }),
@@ -81,10 +77,10 @@ mod tests {
     use crate::budget::Budget;
     use crate::limit::tests::parse;
 
-    /// What is left of 200 if the log has 2. Commands of these `costs` all run before the first of them has looked.
-    fn left_after(costs: &[u64]) -> u64 {
+    /// What is left of 200 if the log has 2. The `actions` all run before the first of them has looked.
+    fn left_after(actions: impl IntoIterator<Item = Action>) -> u64 {
         let limit = parse("algorithm=sliding-window limit=200 period=1h").unwrap();
-        let hit = |cost| Command::new(Bytes::from_static(b"wk"), limit.clone(), Action::hit(cost));
+        let command = |action| Command::new(Bytes::from_static(b"wk"), limit.clone(), action);
         let mut budget = Budget::new(&limit);
         let mut run = |command: &Command| {
             let apply = |(limit, action): &(Limit, Action)| budget.apply(limit, action, Wall(9)).0;
@@ -92,17 +88,19 @@ mod tests {
         };
         let mut found = Answer::default();
         found.decision.remaining = COUNT_MAX - 2;
-        let ran = Vec::from_iter(costs.iter().map(|cost| (hit(*cost), run(&hit(*cost)))));
+        let ran = Vec::from_iter(actions.into_iter().map(command).map(|it| (it.clone(), run(&it))));
         for (command, answers) in ran.iter().filter(|(it, ran)| look_after(it, ran).is_some()) {
             run(&again(command, answers, &found).unwrap());
         }
-        run(&hit(0))[0].decision.remaining
+        run(&command(Action::hit(0)))[0].decision.remaining
     }
 
     #[test]
     fn the_use_is_copied_once_whatever_comes_in_between() {
         for costs in [&[1][..], &[0], &[0, 0], &[1, 1, 1, 5], &[0, 1], &[0, 0, 7, 1, 0]] {
-            assert_eq!(left_after(costs), 198 - costs.iter().sum::<u64>(), "{costs:?}");
+            let hits = costs.iter().copied().map(Action::hit);
+            assert_eq!(left_after(hits), 198 - costs.iter().sum::<u64>(), "{costs:?}");
         }
+        assert_eq!(left_after([Action::hit(1), Action::Refund { cost: 1 }, Action::hit(1)]), 197);
     }
 }
