@@ -1,3 +1,4 @@
+mod at_work;
 mod first_reply;
 mod forward;
 mod given_stamps;

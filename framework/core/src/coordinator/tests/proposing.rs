@@ -89,6 +89,9 @@ fn ticket(number: u64) -> Ticket {
     Ticket { origin: NodeId(6), number, floor: 1 }
 }
 
+/// The number of a backup's command.
+const BACKUP: u64 = 99;
+
 /// Gives a proposer the `commands`, and runs it until it waits for nothing. Returns the time that has passed.
 /// The deadline of command 1 is 5 s away, and that of each further one a second later.
 fn drive(commands: &[u64], others: impl FnMut(Asked<'_>) -> Given) -> Duration {
@@ -104,13 +107,11 @@ fn drive_in(
     let register @ (partition, n) = (PartitionId(0), 3);
     let mut proposers = Proposers::new(world.owner(0), NodeId(7), ActorId::Shard(0));
     proposers.patience.least = millis(125);
-    let (app, bytes) = (AppId::of(sample::APP), Bytes::new());
-    let command = Command { app, bytes, is_mixed: false, is_plain: false };
     let submit = |number| {
-        let (change, deadline) = (
-            Some((ticket(number), command.clone())),
-            world.now.tick + millis(4_000 + 1_000 * number),
-        );
+        let app = if number == BACKUP { crate::backup::APP } else { AppId::of(sample::APP) };
+        let command = Command { app, bytes: Bytes::new(), is_mixed: false, is_plain: false };
+        let (change, deadline) =
+            (Some((ticket(number), command)), world.now.tick + millis(4_000 + 1_000 * number));
         In::Submit(
             register,
             Waiting {
@@ -456,6 +457,30 @@ fn a_second_copy_of_a_command_does_not_end_the_batch() {
 }
 
 #[test]
+fn a_backup_s_command_stays_out_of_a_ballot_s_first_batch_unless_it_is_alone() {
+    let ends = |commands: &[u64]| {
+        let (mut ends, mut next) = (Vec::new(), Some(Given::Command(2)));
+        drive(commands, |asked| match asked {
+            Asked::Compute => {
+                let results = vec![ran(0, 0), ran(0, 0)].into();
+                computed(Computed { results, ..Computed::default() })
+            }
+            Asked::Propose(slot, _, false) if !slot.is_first() => {
+                next.take().unwrap_or(Given::Applied)
+            }
+            Asked::Ended(number, _) => {
+                ends.push(number);
+                Given::Nothing
+            }
+            _ => asked.granted(),
+        });
+        ends
+    };
+    assert_eq!(ends(&[BACKUP, 1]), [1, BACKUP, 2]);
+    assert_eq!(ends(&[BACKUP]), [BACKUP, 2]);
+}
+
+#[test]
 fn a_proposer_that_was_outbid_while_idle_takes_a_new_ballot_for_its_command() {
     let outbid_at = |times: &[u32]| {
         let mut computes = 0;
@@ -514,18 +539,33 @@ fn a_proposer_rests_only_if_the_owners_that_it_cannot_reach_are_up() {
     }
 }
 
-#[test]
-fn a_proposer_rests_if_its_disk_gives_nothing_for_its_promise() {
+/// The ballots for two commands in a row, if the acceptors answer with `refusal` whatever `is_refused`.
+fn ballots(world: &World, refusal: Refusal, is_refused: fn(&Asked<'_>) -> bool) -> u32 {
     let mut ballots = 0;
-    drive(&[1], |asked| {
+    drive_in(world, &[1], |asked| {
         ballots += u32::from(matches!(asked, Asked::Volunteer));
         match asked {
-            Asked::Prepare => Given::Refused(Refusal::Overloaded),
+            _ if is_refused(&asked) => Given::Refused(refusal),
             Asked::Ended(1, _) => Given::Command(2),
             _ => asked.granted(),
         }
     });
-    assert_eq!(ballots, 1);
+    ballots
+}
+
+#[test]
+fn a_proposer_rests_if_its_disk_gives_nothing_for_its_promise() {
+    let is_prepare = |it: &Asked<'_>| matches!(it, Asked::Prepare);
+    assert_eq!(ballots(&World::primary(), Refusal::Overloaded, is_prepare), 1);
+}
+
+#[test]
+fn it_does_not_rest_after_another_refusal_or_as_the_only_owner() {
+    let (world, is_prepare) = (World::primary(), |it: &Asked<'_>| matches!(it, Asked::Prepare));
+    assert_eq!(ballots(&world, Refusal::WrongEpoch, is_prepare), 2);
+    assert_eq!(ballots(&world, Refusal::Overloaded, |it| matches!(it, Asked::Propose(..))), 2);
+    let alone = World::on(sample::ring_with(1, 1, &["a"]), 0, Settings::default());
+    assert_eq!(ballots(&alone, Refusal::Overloaded, is_prepare), 2);
 }
 
 #[test]
