@@ -322,6 +322,21 @@ mod tests {
     }
 
     #[test]
+    fn a_record_takes_one_copy_in_a_period() {
+        let mut key = Key::new("limit=100 period=1h algorithm=sliding-window");
+        let copy = |at| key.apply(at, Action::Settle(vec![Settlement::copying(30)]));
+        let answers = [0, 3_599_999, 3_600_000].map(copy);
+        assert_eq!(answers.map(|it| it.decision.remaining), [70, 70, 70]);
+    }
+
+    #[test]
+    fn a_copy_takes_none_of_the_slack() {
+        let mut key = Key::new("limit=200 period=1h algorithm=sliding-window mode=leased slack=20");
+        key.apply(0, Action::Settle(vec![Settlement::copying(30)]));
+        assert_eq!(key.hit(0, 1, 50).share.map(|it| it.amount), Some(10));
+    }
+
+    #[test]
     fn a_global_share_is_counted_when_it_is_settled() {
         let mut key = Key::new("limit=100 period=10s mode=global slack=20");
         let Answer { decision, share } = key.hit(0, 1, 50);

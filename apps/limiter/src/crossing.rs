@@ -103,4 +103,23 @@ mod tests {
         }
         assert_eq!(left_after([Action::hit(1), Action::Refund { cost: 1 }, Action::hit(1)]), 197);
     }
+
+    #[test]
+    fn nothing_is_repeated_if_the_other_form_is_empty_too() {
+        let limit = parse("algorithm=sliding-window limit=200 period=1h").unwrap();
+        let command = Command::new(Bytes::from_static(b"wk"), limit, Action::hit(1));
+        let mut found = Answer::default();
+        found.decision.remaining = COUNT_MAX;
+        assert!(again(&command, &[Answer::default()], &found).is_none());
+    }
+
+    #[test]
+    fn the_other_record_is_asked_under_a_limit_of_its_own_form() {
+        for (count, name, has_log) in [(LOG_MAX, "lk", true), (LOG_MAX + 1, "wk", false)] {
+            let limit =
+                parse(&format!("algorithm=sliding-window limit={count} period=1h")).unwrap();
+            let other = at_other_form(&name.into(), &limit, Action::Reset).unwrap();
+            assert_eq!(other.actions[0].0.has_log(), !has_log);
+        }
+    }
 }
