@@ -196,6 +196,14 @@ mod tests {
         assert_eq!(matches_within(&long_list, &[0; 1_000], &mut 200_000), Err(TooCostly));
     }
 
+    #[test]
+    fn the_texts_of_a_list_share_the_comparisons() {
+        let mut left = 10;
+        assert_eq!(matching(b"abc", [b"abc"; 2], |it| *it, &mut left).map(|it| it.len()), Ok(2));
+        assert_eq!(left, 4);
+        assert_eq!(matching(b"abc", [b"abc"; 2], |it| *it, &mut left), Err(TooCostly));
+    }
+
     /// A simple, slow reference implementation.
     fn by_the_book(pattern: &[u8], text: &[u8]) -> bool {
         match (pattern, text) {

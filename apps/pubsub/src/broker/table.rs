@@ -189,6 +189,16 @@ mod tests {
     }
 
     #[test]
+    fn each_pattern_that_is_visited_found_or_listed_counts_as_work() {
+        let table = table_of(["*", "?"]);
+        assert_eq!(table.matching(Space::Topics, b"").count(), 1);
+        let matched = table.comparisons();
+        assert_eq!(matched, 2 * NEXT_COMPARISONS + INTEREST_COMPARISONS);
+        assert_eq!(table.of_kind(Space::Topics, true).count(), 2);
+        assert_eq!(table.comparisons() - matched, 2 * INTEREST_COMPARISONS);
+    }
+
+    #[test]
     fn the_index_finds_what_a_look_at_each_pattern_finds_and_forgets_what_is_removed() {
         let patterns = prop::collection::btree_set(r"[ab*?\\]{0,4}", 0..12);
         let config = ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() };

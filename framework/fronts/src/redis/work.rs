@@ -67,3 +67,28 @@ impl Traffic {
         is_much
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt;
+
+    use super::*;
+
+    #[test]
+    fn a_task_gives_way_once_after_its_steps_add_up_to_a_long_turn() {
+        let yields_after = |charges: &[u64]| {
+            charges.iter().copied().for_each(charge);
+            give_way().now_or_never().is_none()
+        };
+        assert!(!yields_after(&[STEPS_BEFORE_YIELDING]));
+        assert!(yields_after(&[STEPS_BEFORE_YIELDING, 1]));
+        assert!(!yields_after(&[1]));
+    }
+
+    #[test]
+    fn a_connection_yields_once_for_each_half_megabyte_and_sooner_for_input() {
+        let mut traffic = Traffic::default();
+        assert_eq!([256 << 10; 4].map(|bytes| traffic.add(0, bytes)), [false, true, false, true]);
+        assert_eq!([64 << 10; 2].map(|bytes| traffic.add(bytes, 0)), [false, true]);
+    }
+}
