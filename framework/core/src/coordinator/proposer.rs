@@ -349,8 +349,8 @@ impl Proposer {
         }
     }
 
-    /// A wait for a rival and a start outlast the senders' patience. Their detours would give the rival its next commands, and
-    /// the contest would not end.
+    /// Tells the senders of the waiting commands that this proposer is alive. Otherwise they would time out and send the
+    /// commands to its rival, which would then keep outbidding it.
     fn say_at_work(&self, cx: &mut Context<'_>) {
         self.round.iter().for_each(|round| cx.out.push(Out::AtWork { id: round.id }));
     }

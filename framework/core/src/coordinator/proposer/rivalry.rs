@@ -1,8 +1,8 @@
 //! How long a proposer leaves a rival alone that is starting under its ballot.
 //!
 //! If each outbid the other at once, neither would ever decide a command. But an owner with a bad link may start again and
-//! again. So a proposer outbids it after a while, unless it was itself outbid a moment ago. And a proposer that cannot reach
-//! owners that are up, or read its own disk, rests between its ballots: each prepare that gets through stops a proposer that works.
+//! again. So a proposer outbids it after a while, unless it was itself outbid a moment ago. A proposer with bad links
+//! or a failing disk also pauses between its ballots, because each of its prepares interrupts a rival that is making progress.
 
 use std::time::Duration;
 
