@@ -94,8 +94,8 @@ pub struct Settlement {
 }
 
 /// A record's value. Another format gets another variant.
-#[derive(Serialize, Deserialize)]
-enum Stored {
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) enum Stored {
     First(Budget),
 }
 
@@ -145,7 +145,11 @@ impl Settlement {
         Self { ticket: Ticket { at, serial: 0 }, used: cost }
     }
 
-    /// The notice of what a sliding window's other record has `used`. A record takes one in a period.
+    /// The notice that the command is not to run on an empty record. It then has no answers.
+    pub(crate) const UNLESS_EMPTY: Self =
+        Self { ticket: Ticket { at: Wall(1), serial: u64::MAX }, used: 0 };
+
+    /// The notice of what a sliding window's other record has `used`. Only an empty record takes it.
     pub(crate) const fn copying(used: u64) -> Self {
         Self { ticket: Ticket { at: Wall(0), serial: u64::MAX }, used }
     }
@@ -158,14 +162,22 @@ impl Command {
         Self { budget, actions: [(limit, action)].into() }
     }
 
+    /// Whether it begins with the notice [`Settlement::UNLESS_EMPTY`].
+    pub(crate) fn is_guarded(&self) -> bool {
+        matches!(&self.actions[..], [(_, Action::Settle(it)), ..] if *it == [Settlement::UNLESS_EMPTY])
+    }
+
     /// Returns the answers, and the new record with its expiry if there is one.
-    fn run(
+    pub(crate) fn run(
         &self,
         stored: Option<Stored>,
         wall: Wall,
     ) -> (SmallVec<[Answer; 1]>, Option<(Stored, Wall)>) {
         let Some((last, _)) = self.actions.last() else { return Default::default() };
         let mut budget = stored.map_or_else(|| Budget::new(last), |Stored::First(budget)| budget);
+        if self.is_guarded() && budget.is_empty(last, wall) {
+            return Default::default();
+        }
         let mut has_changed = false;
         let apply = |(limit, action): &(Limit, Action)| {
             let (answer, changes) = budget.apply(limit, action, wall);
@@ -182,7 +194,7 @@ impl Command {
 impl App for Budgets {
     const NAME: &'static str = "limiter";
     type Command = Command;
-    /// One for each action.
+    /// One for each action, or none if a notice has held the command back.
     type Reply = SmallVec<[Answer; 1]>;
 
     const POSITION: Option<fn(&[u8]) -> Key> = Some(Key::new);

@@ -33,7 +33,7 @@ pub struct Budget {
     shares: Vec<OpenShare>,
 }
 
-/// Two have no amount. The serial zero marks that costs come late, and the highest that a use has been copied.
+/// One with the serial zero has no amount, and marks that costs come late.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct OpenShare {
     ticket: Ticket,
@@ -99,6 +99,12 @@ impl Budget {
         (answer, has_changed)
     }
 
+    /// Whether nothing counts at the time `wall`.
+    pub fn is_empty(&mut self, limit: &Limit, wall: Wall) -> bool {
+        self.apply(limit, &Action::Peek { cost: 0 }, wall);
+        self.meter.used(limit, self.now) == 0
+    }
+
     /// From when it is as good as a new one.
     pub fn idle_at(&self, limit: &Limit) -> Wall {
         let whole_at = self.now.saturating_add(self.meter.wait_for(limit, self.now, limit.burst));
@@ -160,17 +166,6 @@ impl Budget {
         is_new
     }
 
-    /// Counts the use of a sliding window's other record, unless it has been counted. Returns whether it has done so.
-    fn take_copy(&mut self, limit: &Limit, &Settlement { ticket, used }: &Settlement) -> bool {
-        let is_first = self.shares.iter().all(|it| it.ticket != ticket);
-        if is_first {
-            let until = self.now + limit.period_ms();
-            self.shares.push(OpenShare { ticket, amount: 0, is_paid: false, until });
-            self.meter.charge(limit, self.now, used, 0);
-        }
-        is_first
-    }
-
     /// Opens a share of up to `want`. It leaves half of what is free to other nodes.
     fn share(&mut self, limit: &Limit, want: u64) -> Option<Share> {
         let open: u64 = self.shares.iter().map(|share| share.amount).sum();
@@ -204,9 +199,9 @@ impl Budget {
                 has_changed |= self.take_notice(limit, settlement);
                 continue;
             }
-            if *settlement == Settlement::copying(*used) {
-                has_changed |= self.take_copy(limit, settlement);
-                continue;
+            if *settlement == Settlement::copying(*used) && self.meter.used(limit, self.now) == 0 {
+                self.meter.charge(limit, self.now, *used, 0);
+                has_changed |= *used > 0;
             }
             let Some(place) = self.shares.iter().position(|it| it.ticket == *ticket) else {
                 continue;
@@ -319,21 +314,6 @@ mod tests {
         };
         let [earlier, later] = [999, 1_000].map(|at| key.hit(at, 3, 0));
         assert_eq!([undo(&mut key, 1_001, earlier), undo(&mut key, 1_001, later)], [7, 10]);
-    }
-
-    #[test]
-    fn a_record_takes_one_copy_in_a_period() {
-        let mut key = Key::new("limit=100 period=1h algorithm=sliding-window");
-        let copy = |at| key.apply(at, Action::Settle(vec![Settlement::copying(30)]));
-        let answers = [0, 3_599_999, 3_600_000].map(copy);
-        assert_eq!(answers.map(|it| it.decision.remaining), [70, 70, 70]);
-    }
-
-    #[test]
-    fn a_copy_takes_none_of_the_slack() {
-        let mut key = Key::new("limit=200 period=1h algorithm=sliding-window mode=leased slack=20");
-        key.apply(0, Action::Settle(vec![Settlement::copying(30)]));
-        assert_eq!(key.hit(0, 1, 50).share.map(|it| it.amount), Some(10));
     }
 
     #[test]

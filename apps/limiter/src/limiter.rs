@@ -236,7 +236,7 @@ impl Limiter {
             waiting.push((at, errand));
         }
         self.0
-            .decide_all(&commands, |waiting, answers| {
+            .decide_all(&mut commands, |waiting, answers| {
                 for (place, (at, errand)) in waiting.iter().enumerate() {
                     let answer = answers.map(|answers| answers[place]).map_err(Clone::clone);
                     decided[*at] = self.0.end(&hits[*at].0, errand.as_ref(), answer);
@@ -321,14 +321,21 @@ impl Limiter {
         if let Some(errand) = errand {
             self.ask(target, errand.action).await?;
         }
-        // Otherwise a hit that finds the window empty would copy the use that is taken back here.
-        let answer = match crossing::at_other_form(&target.budget, &target.limit, action.clone()) {
-            Some(other) => {
-                self.run(target, other).await?;
+        let answer = if target.limit.algorithm() == Algorithm::SlidingWindow {
+            // An empty record copies the other's use, so that is amended too. A refund comes to the other last, or a copy
+            // would bring it twice. A reset comes to it first, or a copy would undo it.
+            let other = crossing::at_other_form(&target.budget, &target.limit, action.clone());
+            target.check()?;
+            if action == Action::Reset {
+                self.0.node.ask(other).await?;
                 self.ask(target, action).await?;
-                self.ask(target, Action::Peek { cost: 0 }).await?
+            } else {
+                self.ask(target, action).await?;
+                self.0.node.ask(other).await.map_err(after_a_write)?;
             }
-            None => self.ask(target, action).await?,
+            self.ask(target, Action::Peek { cost: 0 }).await.map_err(after_a_write)?
+        } else {
+            self.ask(target, action).await?
         };
         self.0.holders(&target.budget).get_mut(&target.budget).map(Holder::close);
         Ok(answer.decision)
@@ -347,7 +354,7 @@ impl Limiter {
                 let answers = answers.map_err(Clone::clone);
                 last = answers.and_then(|it| it.last().copied().ok_or(Failure::BadCommand));
             };
-            self.0.decide_all(&[(command, ())], take).await;
+            self.0.decide_all(&mut [(command, ())], take).await;
             return last;
         }
         let timeout = self.0.timeout_of(&command);
@@ -363,6 +370,12 @@ enum Begun {
     Ended(Result<Decision, Failure>),
     /// It goes to the owners, for a holder or by itself.
     Asks(Option<Errand>),
+}
+
+/// The failure of a step that follows a write. It must not say that nothing has happened.
+fn after_a_write(failure: Failure) -> Failure {
+    let unsure = Failure::TimedOut { acked: 0, wanted: 0, may_have_happened: true };
+    if failure.may_have_happened() { failure } else { unsure }
 }
 
 fn action_of(errand: Option<&Errand>, cost: u64) -> Action {
@@ -464,30 +477,22 @@ impl Shared {
     /// As [`Shared::ask_all`], and a sliding window keeps the use that it had before a [`crossing`].
     async fn decide_all<T>(
         &self,
-        commands: &[(Command, T)],
+        commands: &mut [(Command, T)],
         mut take: impl FnMut(&T, Result<&[Answer], &Failure>),
     ) {
+        commands.iter_mut().for_each(|(command, _)| crossing::guard(command));
         let (mut looks, mut repeated) = (Vec::new(), Vec::new());
-        self.ask_all(commands, |asked @ (command, tag), answers| {
-            match answers.ok().and_then(|it| Some((crossing::look_after(command, it)?, it))) {
-                Some((look, answers)) => looks.push((look, (asked, answers.to_vec()))),
-                None => take(tag, answers),
-            }
+        self.ask_all(commands, |asked @ (command, tag), answers| match answers {
+            Ok([]) if command.is_guarded() => looks.push((crossing::look_for(command), asked)),
+            answers => take(tag, answers.map(|it| &it[usize::from(command.is_guarded())..])),
         })
         .await;
-        self.ask_all(&looks, |(_, ((command, tag), answers)), found| {
-            match found.ok().and_then(|it| crossing::again(command, answers, it.first()?)) {
-                Some(again) => repeated.push((again, (tag, answers.clone()))),
-                None => take(tag, Ok(answers)),
-            }
+        self.ask_all(&looks, |(_, (command, tag)), found| match found {
+            Ok(found) => repeated.push((crossing::with_copy(command, &found[0]), tag)),
+            Err(failure) => take(tag, Err(&failure.clone().without_effect())),
         })
         .await;
-        self.ask_all(&repeated, |(_, (tag, answers)), again| {
-            let mut answers = answers.clone();
-            crossing::correct(&mut answers, again.unwrap_or_default());
-            take(tag, again.map(|_| &answers[..]));
-        })
-        .await;
+        self.ask_all(&repeated, |(_, tag), answers| take(tag, answers.map(|it| &it[1..]))).await;
     }
 
     /// Runs commands at the same time, and passes on their answers as they arrive.
