@@ -10,6 +10,7 @@ import http.client
 import json
 import re
 import subprocess
+import tempfile
 from collections.abc import Callable, Iterator
 
 from cluster import ROOT
@@ -128,7 +129,7 @@ def at_once(send: Callable[[], str]) -> str:
         return min(pool.map(lambda _: send(), range(CLIENTS)))
 
 
-def cases(store: Store, port: int, grpc: int) -> Iterator[Case]:
+def cases(binary: str, store: Store, port: int, grpc: int) -> Iterator[Case]:
     def prepare(letters: str, line: str, _: int) -> Callable[[], str]:
         store.prepare(letters, "PING", 1)
         method, path, body = f"{line} ".split(" ")[:3]
@@ -143,6 +144,18 @@ def cases(store: Store, port: int, grpc: int) -> Iterator[Case]:
         said = subprocess.run([*command, f"127.0.0.1:{grpc}{path}"], input=body, capture_output=True, check=False).stdout
         return repr(re.findall(rb"grpc-\w+: [^\r]*", said))
 
+    def back_up() -> str:
+        with tempfile.TemporaryDirectory() as folder:
+            command = [binary, "backup", f"{folder}/all", "--address", f"127.0.0.1:{port}"]
+            ended = subprocess.run(command, capture_output=True, text=True, check=False)
+        return f"exit {ended.returncode}: {ended.stdout}{ended.stderr}"
+
+    def fill(_: int) -> Callable[[], str]:
+        """The routes of a snapshot do their work only when they are called in order."""
+        store.prepare("LHEZX", "PING", 1)
+        return back_up
+
+    yield Case("peer-ring backup", fill, illegal="exit [^0]")
     for _, letters, lines in TABLE:
         yield from (
             Case(it, functools.partial(prepare, letters, it), 1, "40[45].*(route|method)", True) for it in lines.split(" | ")

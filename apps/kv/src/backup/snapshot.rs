@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::entry::{self, Entry};
 use super::file::BackupBlock;
 use crate::app::{Expiry, Kv, split_record_key};
-use crate::collection::{Frozen, Kind, bytes_of};
+use crate::collection::{Chunk, Frozen, Kind, bytes_of};
 use crate::long_key;
 use crate::namespace::{Namespace, configured_name};
 
@@ -50,6 +50,40 @@ pub(crate) struct Part {
     pub register: Register,
 }
 
+/// A page that still has the heads of its collections, in place of their chunks.
+pub(crate) struct ReadPage {
+    id: u64,
+    pub page: SnapshotPage,
+    /// For each block, its namespace and the collections of its heads.
+    collections: Vec<(Namespace, Vec<Frozen>)>,
+}
+
+impl ReadPage {
+    /// Checks and dumps the collections, and encodes the page.
+    ///
+    /// It takes long for a large collection, so call it off the node's threads. A silent proposer is replaced, and that ends the snapshot.
+    pub(crate) fn encode(self) -> Bytes {
+        let Self { id, mut page, collections } = self;
+        for (block, (namespace, collections)) in page.blocks.iter_mut().zip(collections) {
+            let mut collections = collections.into_iter();
+            for entry in std::mem::take(&mut block.entries) {
+                let Some(collection) = Kind::of(&entry.value).and_then(|_| collections.next())
+                else {
+                    block.entries.push(entry);
+                    continue;
+                };
+                let Entry { key, expires, .. } = entry;
+                let entry_of = |it: Chunk| Entry { key: key.clone(), value: it.encode(), expires };
+                match collection.dump(&namespace, &key, id) {
+                    Ok(chunks) => block.entries.extend(chunks.into_iter().map(entry_of)),
+                    Err(reason) => block.entries.push(Entry::damaged(key, &reason)),
+                }
+            }
+        }
+        page.encode()
+    }
+}
+
 impl SnapshotPage {
     pub(crate) fn encode(&self) -> Bytes {
         let list = |block: &BackupBlock| {
@@ -76,7 +110,7 @@ impl Part {
         &self,
         SnapshotQuery { skipped, from }: SnapshotQuery,
         wanted: impl Fn(&str) -> bool,
-    ) -> Result<SnapshotPage, BackupError> {
+    ) -> Result<ReadPage, BackupError> {
         let is_wanted = |name: &str| {
             let configured = configured_name(name);
             wanted(configured) && !skipped.iter().any(|it| it == name || it == configured)
@@ -104,27 +138,20 @@ impl Part {
             }
             blocks.last_mut().expect("one was just added").entries.push(entry);
         }
-        for BackupBlock { namespace, entries } in &mut blocks {
-            if entries.iter().any(Entry::is_bare_head) {
-                let namespace = Namespace::new(namespace).or(Err(Failure::UnreadableRecord))?;
-                let whole = entries.drain(..).map(|entry| self.with_chunks(&namespace, entry));
-                *entries = try_join_all(whole).await?.into_iter().flatten().collect();
-            }
+        let mut collections = Vec::new();
+        for BackupBlock { namespace, entries } in &blocks {
+            let namespace = Namespace::new(namespace).or(Err(Failure::UnreadableRecord))?;
+            let heads = entries.iter().filter(|it| it.is_bare_head());
+            let frozen = try_join_all(heads.map(|head| self.collection(&namespace, head))).await?;
+            collections.push((namespace, frozen));
         }
-        Ok(SnapshotPage { blocks, next: next.map(|key| past_unwanted(key, is_wanted)) })
+        let page = SnapshotPage { blocks, next: next.map(|key| past_unwanted(key, is_wanted)) };
+        Ok(ReadPage { id: self.id, page, collections })
     }
 
-    /// The entry of a string, or the chunks in place of a collection's head.
-    async fn with_chunks(
-        &self,
-        namespace: &Namespace,
-        entry: Entry,
-    ) -> Result<Vec<Entry>, BackupError> {
-        if Kind::of(&entry.value).is_none() {
-            return Ok(vec![entry]);
-        }
-        let Entry { key, value, expires } = entry;
-        let mut collection = Frozen::new(value);
+    /// The collection with this head.
+    async fn collection(&self, namespace: &Namespace, head: &Entry) -> Result<Frozen, BackupError> {
+        let mut collection = Frozen::new(head.value.clone());
         let mut unread = collection.page_keys(namespace);
         while let Some([from, before]) = unread {
             let (packed, next) = self.read(from, before.clone()).await?;
@@ -133,13 +160,7 @@ impl Part {
             }
             unread = next.map(|from| [from, before]);
         }
-        Ok(match collection.dump(namespace, &key, self.id) {
-            Ok(chunks) => chunks
-                .iter()
-                .map(|it| Entry { key: key.clone(), value: it.encode(), expires })
-                .collect(),
-            Err(reason) => vec![Entry::damaged(key, &reason)],
-        })
+        Ok(collection)
     }
 
     async fn read(

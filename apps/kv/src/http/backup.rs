@@ -116,12 +116,13 @@ async fn snapshot_page(
     };
     let part =
         Part { backups: Backups::new(&api.handle), id, register: (PartitionId(partition), n) };
-    let page = part.page(query, is_wanted).await.map_err(HttpError::from)?;
+    let read = part.page(query, is_wanted).await.map_err(HttpError::from)?;
+    let page = &read.page;
     // The page may end before a key of the next namespace.
     let next = page.next.as_deref().and_then(split_record_key).filter(|(_, key)| !key.is_empty());
     let names = page.blocks.iter().map(|it| it.namespace.as_str()).chain(next.map(|it| it.0));
     names.into_iter().try_for_each(|name| by.require(Rights::READ, name))?;
-    Ok(page.encode())
+    Ok(tokio::task::spawn_blocking(|| read.encode()).await.or(Err(Failure::Panicked))?)
 }
 
 async fn restore(
