@@ -17,3 +17,6 @@ pub mod request;
 #[doc(hidden)]
 pub mod spec;
 pub(crate) mod value;
+
+/// What a module does after a transaction or script, with the index of its command.
+pub type Effect = (usize, Box<dyn FnOnce()>);

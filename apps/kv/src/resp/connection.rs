@@ -11,6 +11,7 @@ use peer_ring_fronts::listener::Accepted;
 use peer_ring_fronts::redis::connection::{self, CloseReason, Connection, WaitEnd};
 use peer_ring_fronts::redis::front::RedisFront;
 use peer_ring_fronts::redis::state::SessionState;
+use peer_ring_fronts::resp::Effect;
 use peer_ring_fronts::{Request, Value, Writer};
 use peer_ring_kv_core::resp::tag::{PARTS_MAX, Tag};
 
@@ -66,6 +67,11 @@ impl connection::Session for Session<SessionPort> {
         while let Some((tag, answer)) = self.node().client.try_next_encoded() {
             self.answer_encoded(Tag(tag), answer);
         }
+    }
+
+    #[inline]
+    fn next_effect(&mut self) -> Option<Effect> {
+        Self::next_effect(self)
     }
 
     #[inline]

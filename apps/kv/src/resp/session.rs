@@ -20,13 +20,14 @@ mod runs;
 mod tests;
 
 use std::cell::OnceCell;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Instant;
 
 use peer_ring_core::actor::Wall;
 use peer_ring_fronts::class::{Class, Outcome};
 use peer_ring_fronts::redis::state::SessionState;
+use peer_ring_fronts::resp::Effect;
 use peer_ring_fronts::resp::arguments::Arguments;
 use peer_ring_fronts::resp::failure::fail;
 use peer_ring_fronts::resp::other_protocols::is_http;
@@ -34,6 +35,7 @@ use peer_ring_fronts::resp::refusal::Refusal;
 use peer_ring_fronts::resp::spec::Need;
 use peer_ring_fronts::{CommandSpec, KeyPositions, Request, Tracking, TrackingMode};
 use peer_ring_kv_core::long_action;
+use peer_ring_kv_core::resp::exec::Exec;
 use peer_ring_kv_core::resp::job::{Job, RequestPlan};
 use peer_ring_kv_core::resp::key_order::KeyAccess;
 use peer_ring_kv_core::resp::node::{RequestContext, SessionNode};
@@ -70,6 +72,8 @@ pub(super) struct Session<N> {
     run: Option<Run>,
     /// The runs in flight, each with the number of its first open request.
     sent_runs: VecDeque<(u64, SentRun)>,
+    /// What transactions and scripts have left to modules, by the number of the request and the place in it.
+    effects: BTreeMap<(u64, usize), VecDeque<Effect>>,
     /// Whether the request that starts has had to wait for another on its key.
     has_waited: bool,
     /// The number of the request at the front of the queue, counted from the connection's start.
@@ -119,6 +123,7 @@ impl<N: SessionNode> Session<N> {
             queue: VecDeque::new(),
             run: None,
             sent_runs: VecDeque::new(),
+            effects: BTreeMap::new(),
             has_waited: false,
             first: 0,
             is_held_back: false,
@@ -328,6 +333,9 @@ impl<N: SessionNode> Session<N> {
         let is_known = place.job.answer(tag.part(), answer, &mut requests);
         if is_last && let Job::Many(many) = &place.job {
             self.is_held_back = many.holds_back();
+        }
+        for (place, effect) in place.job.exec().map(Exec::take_effects).unwrap_or_default() {
+            self.keep_effect(at, place, effect);
         }
         if is_known && at == 0 {
             self.write_known();

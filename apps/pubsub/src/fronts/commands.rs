@@ -107,6 +107,10 @@ impl RedisCommand for Publish {
         Ok(Deferred { reply, effect: Box::new(publish) })
     }
 
+    fn room_for_effect(&self) -> Served<'_> {
+        Box::pin(self.pubsub.0.with_room(|_| ()))
+    }
+
     fn serve<'a>(&'a self, requests: &'a [Request], mut replies: Replies<'a>) -> Served<'a> {
         Box::pin(async move {
             let mut rest = requests.iter();

@@ -49,6 +49,11 @@ pub trait RedisCommand: Send + Sync {
         Err("Command not allowed inside a transaction".to_owned())
     }
 
+    /// Waits until there is room for the effect of a [deferred](Self::defer) request. Its client waits too.
+    fn room_for_effect(&self) -> Pin<Box<dyn Future<Output = ()> + '_>> {
+        Box::pin(async {})
+    }
+
     /// Serves requests that follow each other in a pipeline, and writes one reply for each, in order.
     /// Earlier requests have been answered, and later ones wait.
     fn serve<'a>(

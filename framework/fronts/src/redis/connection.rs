@@ -24,6 +24,7 @@ use super::state::SessionState;
 use super::work::{self, Traffic, give_way};
 use crate::closing;
 use crate::listener::Accepted;
+use crate::resp::Effect;
 use crate::resp::failure::fail;
 use crate::resp::refusal::{Refusal, write_protocol_error};
 use crate::resp::request::{self, ProtocolError, Request, RequestParser};
@@ -266,6 +267,9 @@ impl<S: Session> Connection<S> {
     async fn turn(&mut self) -> Result<(), CloseReason> {
         work::begin();
         self.session.take_answers();
+        while let Some(effect) = self.session.next_effect() {
+            Box::pin(self.take_effect(effect)).await;
+        }
         let (is_open, is_idle) = (self.phase == ConnectionPhase::Open, self.session.is_idle());
         if self.session.state_mut().write_pushes(is_open, is_idle).map_err(CloseReason::Dropped)? {
             tokio::task::consume_budget().await;
@@ -310,6 +314,15 @@ impl<S: Session> Connection<S> {
             tokio::task::yield_now().await;
         }
         Ok(())
+    }
+
+    /// Runs an effect once its module has room. Meanwhile no reply is sent, and no request starts.
+    async fn take_effect(&mut self, (at, effect): Effect) {
+        give_way().await;
+        tokio::task::consume_budget().await;
+        self.front.modules[at].handler.room_for_effect().await;
+        effect();
+        self.session.begin_turn();
     }
 
     /// Starts buffered requests while there is room.

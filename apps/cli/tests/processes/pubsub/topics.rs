@@ -277,3 +277,26 @@ fn a_stream_of_events_has_a_gap_when_another_node_has_restarted() {
     });
     assert_eq!(events.next().unwrap().0, "gap");
 }
+
+#[test]
+fn transactions_and_scripts_publish_in_order_and_wait_for_a_peer() {
+    let cluster = three("pubsub: {backlog_bytes_max: 256KiB, message_bytes_max: 64KiB}\n");
+    let (mut subscriber, mut publisher) = (cluster.redis(1), cluster.redis(0));
+    subscriber.ask("SUBSCRIBE a");
+    let padding = "x".repeat(50_000);
+    let plain = |at| format!("PUBLISH a {at}{padding}\r\n");
+    let script =
+        |at| format!("EVAL \"redis.call('PUBLISH', 'a', {at} .. ('x'):rep(50000))\" 1 k{at}\r\n");
+    let transaction = (0..20).map(|at| if at % 7 == 3 { script(at) } else { plain(at) });
+    let lines = format!(
+        "MULTI\r\n{}EXEC\r\n{}{}PING",
+        String::from_iter(transaction),
+        String::from_iter((20..60).map(script)),
+        plain(60)
+    );
+    assert_eq!(publisher.send(&lines).take(64)[63], "+PONG");
+    assert_eq!(cluster.metric(0, "peer_ring_pubsub_lost_total"), Some(0));
+    for at in 0..=60 {
+        assert_eq!(subscriber.next().replace(&padding, ""), format!("*[message a {at}]"));
+    }
+}

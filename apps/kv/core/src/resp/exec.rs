@@ -11,8 +11,8 @@ use bytes::Bytes;
 use peer_ring_core::failure::Failure;
 use peer_ring_fronts::Writer;
 use peer_ring_fronts::class::Outcome;
-use peer_ring_fronts::resp::failure;
 use peer_ring_fronts::resp::failure::fail;
+use peer_ring_fronts::resp::{Effect, failure};
 
 use super::node::NodeRequests;
 use super::parse::ParseContext;
@@ -34,8 +34,8 @@ pub struct Exec {
     replies: Vec<Value>,
     held_bytes: usize,
     end: Option<End>,
-    /// What the commands of modules do, once all others have run.
-    effects: Vec<Box<dyn FnOnce()>>,
+    /// What the commands of modules do, once all others have run, each with its place among the commands.
+    effects: Vec<(usize, Effect)>,
 }
 
 #[derive(Clone, Copy)]
@@ -96,8 +96,19 @@ impl Exec {
         })
     }
 
-    pub fn followed_by(self, effects: Vec<Box<dyn FnOnce()>>) -> Self {
+    pub fn followed_by(self, effects: Vec<(usize, Effect)>) -> Self {
         Self { effects, ..self }
+    }
+
+    /// Hands the effects over, if all commands have run.
+    pub fn take_effects(&mut self) -> Vec<(usize, Effect)> {
+        let has_run = self.is_done() && self.end.is_none();
+        if has_run { std::mem::take(&mut self.effects) } else { Vec::new() }
+    }
+
+    /// The place among the commands of the first script in the last change that was sent.
+    pub fn first_script(&self) -> usize {
+        self.commands_in(self.replies.len() + self.scripts.first().map_or(0, |at| at - 1))
     }
 
     /// Sends the next change.
@@ -160,7 +171,6 @@ impl Exec {
     pub fn write(self, writer: &mut Writer<'_>) -> Outcome {
         match &self.end {
             None => {
-                self.effects.into_iter().for_each(|effect| effect());
                 writer.array(self.joins.len());
                 let mut replies = self.replies.into_iter();
                 self.joins.iter().for_each(|join| writer.value(&join.reply(&mut replies)));
@@ -188,12 +198,17 @@ impl Exec {
     }
 
     fn progress(&self) -> String {
+        let done = self.commands_in(self.replies.len());
+        format!("the first {done} of {} commands have run", self.joins.len())
+    }
+
+    /// How many whole commands the first `parts` are.
+    fn commands_in(&self, parts: usize) -> usize {
         let ends = self.joins.iter().scan(0, |parts, join| {
             *parts += join.parts();
             Some(*parts)
         });
-        let done = ends.filter(|end| *end <= self.replies.len()).count();
-        format!("the first {done} of {} commands have run", self.joins.len())
+        ends.filter(|end| *end <= parts).count()
     }
 }
 

@@ -87,14 +87,10 @@ impl Job {
         }
     }
 
-    /// The places of the scripts in the change that it waits for, which has some.
-    pub fn scripts(&self) -> &[usize] {
-        if let Self::Many(many) = self
-            && let MultiCommandRequest::Exec(exec) = &**many
-        {
-            return exec.scripts();
-        }
-        &[0]
+    /// The transaction, if it is one.
+    pub fn exec(&mut self) -> Option<&mut Exec> {
+        let Self::Many(many) = self else { return None };
+        if let MultiCommandRequest::Exec(exec) = &mut **many { Some(exec) } else { None }
     }
 
     /// The bytes that it holds for its reply.

@@ -100,7 +100,10 @@ pub fn answer_bytes(answer: &StoreResult) -> usize {
         Ok(Reply::Value(Some(found))) => found.value.len(),
         Ok(Reply::Keys(page)) => page.keys.iter().map(bytes::Bytes::len).sum(),
         Ok(Reply::Redis(replies)) => replies.iter().flatten().map(Value::bytes).sum(),
-        Ok(Reply::Publishing(it)) => it.replies.iter().map(Value::bytes).sum(),
+        Ok(Reply::Publishing(it)) => {
+            let words = it.commands.iter().flatten().map(bytes::Bytes::len);
+            it.replies.iter().map(Value::bytes).chain(words).sum()
+        }
         Ok(_) | Err(_) => 0,
     }
 }

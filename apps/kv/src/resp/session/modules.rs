@@ -3,13 +3,15 @@
 use peer_ring_fronts::class::Outcome;
 use peer_ring_fronts::redis::front::ModuleCommand;
 use peer_ring_fronts::redis::work;
+use peer_ring_fronts::resp::Effect;
 use peer_ring_fronts::resp::refusal::Refusal;
-use peer_ring_fronts::{Deferred, Request};
+use peer_ring_fronts::{Deferred, Request, Value};
 use peer_ring_kv_core::resp::node::SessionNode;
 use peer_ring_kv_core::resp::refusal::RequestRefusal;
 use peer_ring_kv_core::resp::transaction::Queued;
 
 use super::{NextAction, Session};
+use crate::app::{Publishing, Reply};
 
 impl<N: SessionNode> Session<N> {
     /// Starts the module's command with the index `at`.
@@ -41,6 +43,53 @@ impl<N: SessionNode> Session<N> {
             Outcome::Done
         });
         Ok(())
+    }
+
+    /// Prepares what the scripts of the request at this place in the queue publish, and returns the replies. If a
+    /// message is refused, that is the reply of each script: the owner does not say whose it was.
+    #[cold]
+    pub(super) fn publish(
+        &mut self,
+        at: usize,
+        Publishing { mut replies, commands }: Publishing,
+    ) -> Reply {
+        let (place, scripts) = match self.queue[at].job.exec() {
+            Some(exec) => (exec.first_script(), exec.scripts().to_vec()),
+            None => (0, vec![0]),
+        };
+        let mut refusal = None;
+        for request in commands.iter().filter_map(|words| Request::of(words)) {
+            // A store without pub/sub has no subscribers.
+            let Some(module) = self.state.front.find_in_modules(request.name()) else { continue };
+            match self.defer(module, &request) {
+                Ok(deferred) => self.keep_effect(at, place, (module, deferred.effect)),
+                Err(why) => refusal = Some(why),
+            }
+        }
+        if let Some(why) = refusal {
+            let error = format!(
+                "{} a script's writes were made, but a message was not sent: {why}",
+                why.code()
+            );
+            scripts.into_iter().for_each(|at| replies[at] = Value::Error(error.clone().into()));
+        }
+        Reply::Redis(Some(replies))
+    }
+
+    /// Keeps an effect of the request `at` a place in the queue, and of the command at a `place` in its transaction.
+    pub(super) fn keep_effect(&mut self, at: usize, place: usize, effect: Effect) {
+        self.effects.entry((self.first + at as u64, place)).or_default().push_back(effect);
+    }
+
+    /// The next effect of the requests that have left the queue.
+    #[inline]
+    pub(in crate::resp) fn next_effect(&mut self) -> Option<Effect> {
+        let mut first = self.effects.first_entry().filter(|it| it.key().0 < self.first)?;
+        let effect = first.get_mut().pop_front();
+        if first.get().is_empty() {
+            first.remove();
+        }
+        effect
     }
 
     /// Prepares a module's request for the end of a transaction.

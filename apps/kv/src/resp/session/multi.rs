@@ -98,8 +98,8 @@ impl<N: SessionNode> Session<N> {
                 Queued::Own(row) => row,
                 Queued::OfModule(at) => {
                     let Deferred { reply, effect } = self.defer(*at, request)?;
+                    effects.push((ops.len(), (*at, effect)));
                     ops.push(Op::Say(reply));
-                    effects.push(effect);
                     continue;
                 }
             };

@@ -20,7 +20,7 @@ use peer_ring_kv_core::resp::reply_format::{ReplyFormat, StoreResult, write_repl
 use peer_ring_kv_core::resp::run::SentRun;
 
 use super::{NextAction, QueuedRequest, Session};
-use crate::app::{Action, Publishing, Reply};
+use crate::app::Action;
 use crate::redis::row::{Handler, Row};
 use crate::redis::{KeyOp, Op, Program, SetOp, Value, Words, position};
 use crate::rejection::Rejection;
@@ -227,40 +227,6 @@ impl<N: SessionNode> Session<N> {
         if self.keeps_untracked() && super::is_read(row.index) {
             write_changed(&mut self.state.writer());
         }
-    }
-
-    /// Publishes what the scripts of the request at this place in the queue have, and returns the replies. If a
-    /// message is refused, that is the reply of each script: the owner does not say whose it was.
-    #[cold]
-    pub(super) fn publish(
-        &self,
-        at: usize,
-        Publishing { mut replies, commands }: Publishing,
-    ) -> Reply {
-        let mut refusal = None;
-        for request in commands.iter().filter_map(|words| Request::of(words)) {
-            match self
-                .state
-                .front
-                .find_in_modules(request.name())
-                .map(|module| self.defer(module, &request))
-            {
-                Some(Ok(deferred)) => (deferred.effect)(),
-                Some(Err(why)) => refusal = Some(why),
-                // A store without pub/sub has no subscribers.
-                None => {}
-            }
-        }
-        if let Some(why) = refusal {
-            let error = format!(
-                "{} a script's writes were made, but a message was not sent: {why}",
-                why.code()
-            );
-            for script in self.queue[at].job.scripts() {
-                replies[*script] = Value::Error(error.clone().into());
-            }
-        }
-        Reply::Redis(Some(replies))
     }
 
     fn plan_on_collection(&self, row: &'static Row, request: &Request) -> Result<Plan, Obstacle> {

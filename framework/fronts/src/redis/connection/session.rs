@@ -6,6 +6,7 @@ use std::task::{Context, Poll};
 use super::{CloseReason, Connection};
 use crate::class::Outcome;
 use crate::redis::state::SessionState;
+use crate::resp::Effect;
 use crate::resp::reply::Writer;
 use crate::resp::request::Request;
 
@@ -31,6 +32,11 @@ pub trait Session: Sized {
 
     /// Handles the answers that have arrived.
     fn take_answers(&mut self);
+
+    /// The next effect that is due after those answers.
+    fn next_effect(&mut self) -> Option<Effect> {
+        None
+    }
 
     /// Begins a request.
     fn start(&mut self, request: Request) -> NextAction<Self::Work, Self::Blocked>;
