@@ -74,6 +74,10 @@ impl connection::Session for Session<SessionPort> {
         Self::next_effect(self)
     }
 
+    fn next_left_effect(&mut self) -> Option<Effect> {
+        self.take_effect_before(u64::MAX)
+    }
+
     #[inline]
     fn start(&mut self, request: Request) -> NextAction {
         Self::start(self, request)

@@ -212,9 +212,24 @@ impl<S: Session> Connection<S> {
         }
     }
 
-    /// Runs turns until the last reply has been sent.
     async fn serve(mut self, stopping: impl Future<Output = ()>) -> Result<(), CloseReason> {
         let stopping = pin!(stopping);
+        let ended = self.run_turns(stopping).await;
+        // Their writes are made. No client is left to hold back, so they do not wait for room.
+        while let Some(effect) = self.session.next_left_effect() {
+            (effect.run)();
+            give_way().await;
+        }
+        ended?;
+        self.close().await;
+        Ok(())
+    }
+
+    /// Runs turns until the last reply has been sent.
+    async fn run_turns(
+        &mut self,
+        stopping: Pin<&mut impl Future<Output = ()>>,
+    ) -> Result<(), CloseReason> {
         let mut stopping = pin!(Rare::new(stopping));
         let mut watch = pin!(tokio::time::sleep(self.watch_pause()));
         let mut is_stopping = false;
@@ -244,7 +259,7 @@ impl<S: Session> Connection<S> {
             }
             self.turn().await?;
             while let Some(blocked) = self.blocked.take() {
-                let has_stopped = Box::pin(S::block(&mut self, blocked, stopping.as_mut())).await?;
+                let has_stopped = Box::pin(S::block(self, blocked, stopping.as_mut())).await?;
                 self.heard_at = self.session.state().now;
                 if has_stopped {
                     is_stopping = true;
@@ -253,7 +268,6 @@ impl<S: Session> Connection<S> {
                 self.turn().await?;
             }
         }
-        self.close().await;
         Ok(())
     }
 
@@ -268,7 +282,7 @@ impl<S: Session> Connection<S> {
         work::begin();
         self.session.take_answers();
         while let Some(effect) = self.session.next_effect() {
-            Box::pin(self.take_effect(effect)).await;
+            Box::pin(self.take_effect(effect)).await?;
         }
         let (is_open, is_idle) = (self.phase == ConnectionPhase::Open, self.session.is_idle());
         if self.session.state_mut().write_pushes(is_open, is_idle).map_err(CloseReason::Dropped)? {
@@ -317,12 +331,15 @@ impl<S: Session> Connection<S> {
     }
 
     /// Runs an effect once its module has room. Meanwhile no reply is sent, and no request starts.
-    async fn take_effect(&mut self, (at, effect): Effect) {
+    async fn take_effect(&mut self, effect: Effect) -> Result<(), CloseReason> {
         give_way().await;
         tokio::task::consume_budget().await;
-        self.front.modules[at].handler.room_for_effect().await;
-        effect();
+        self.front.modules[effect.command].handler.room_for_effect().await;
+        (effect.run)();
         self.session.begin_turn();
+        // Answers may come faster than their effects find room.
+        self.session.take_answers();
+        self.check_memory()
     }
 
     /// Starts buffered requests while there is room.

@@ -62,7 +62,7 @@ impl<N: SessionNode> Session<N> {
             // A store without pub/sub has no subscribers.
             let Some(module) = self.state.front.find_in_modules(request.name()) else { continue };
             match self.defer(module, &request) {
-                Ok(deferred) => self.keep_effect(at, place, (module, deferred.effect)),
+                Ok(it) => self.keep_effect(at, place, Effect::new(module, &request, it.effect)),
                 Err(why) => refusal = Some(why),
             }
         }
@@ -77,19 +77,28 @@ impl<N: SessionNode> Session<N> {
     }
 
     /// Keeps an effect of the request `at` a place in the queue, and of the command at a `place` in its transaction.
+    /// Until it runs, it counts as a request in flight.
     pub(super) fn keep_effect(&mut self, at: usize, place: usize, effect: Effect) {
+        self.asking.flow.begin(effect.bytes);
         self.effects.entry((self.first + at as u64, place)).or_default().push_back(effect);
     }
 
     /// The next effect of the requests that have left the queue.
     #[inline]
     pub(in crate::resp) fn next_effect(&mut self) -> Option<Effect> {
-        let mut first = self.effects.first_entry().filter(|it| it.key().0 < self.first)?;
-        let effect = first.get_mut().pop_front();
+        if self.effects.is_empty() { None } else { self.take_effect_before(self.first) }
+    }
+
+    /// The first effect of the requests with a number below `end`.
+    #[cold]
+    pub(in crate::resp) fn take_effect_before(&mut self, end: u64) -> Option<Effect> {
+        let mut first = self.effects.first_entry().filter(|it| it.key().0 < end)?;
+        let effect = first.get_mut().pop_front()?;
         if first.get().is_empty() {
             first.remove();
         }
-        effect
+        self.asking.flow.end(effect.bytes);
+        Some(effect)
     }
 
     /// Prepares a module's request for the end of a transaction.

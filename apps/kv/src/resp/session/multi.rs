@@ -1,6 +1,7 @@
 //! `MULTI`, `EXEC`, `DISCARD`, `WATCH` and `UNWATCH`.
 
 use peer_ring_fronts::class::{Class, Outcome};
+use peer_ring_fronts::resp::Effect;
 use peer_ring_fronts::{Deferred, KeyPositions, Request};
 use peer_ring_kv_core::resp::exec::Exec;
 use peer_ring_kv_core::resp::job::{MultiCommandRequest, RequestPlan};
@@ -98,7 +99,7 @@ impl<N: SessionNode> Session<N> {
                 Queued::Own(row) => row,
                 Queued::OfModule(at) => {
                     let Deferred { reply, effect } = self.defer(*at, request)?;
-                    effects.push((ops.len(), (*at, effect)));
+                    effects.push((ops.len(), Effect::new(*at, request, effect)));
                     ops.push(Op::Say(reply));
                     continue;
                 }

@@ -1,6 +1,7 @@
 //! Session tests with a fake node. Each test controls the timing and order of responses.
 
 mod catalogue;
+mod effects;
 mod one_by_one;
 mod order;
 mod plain;

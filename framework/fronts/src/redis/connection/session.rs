@@ -38,6 +38,11 @@ pub trait Session: Sized {
         None
     }
 
+    /// The same when the connection has ended, and none waits for an earlier request any more.
+    fn next_left_effect(&mut self) -> Option<Effect> {
+        None
+    }
+
     /// Begins a request.
     fn start(&mut self, request: Request) -> NextAction<Self::Work, Self::Blocked>;
 
