@@ -321,19 +321,12 @@ impl Limiter {
         if let Some(errand) = errand {
             self.ask(target, errand.action).await?;
         }
-        let answer = if target.limit.algorithm() == Algorithm::SlidingWindow {
-            // An empty record copies the other's use, so that is amended too. A refund comes to the other last, or a copy
-            // would bring it twice. A reset comes to it first, or a copy would undo it.
-            let other = crossing::at_other_form(&target.budget, &target.limit, action.clone());
-            target.check()?;
-            if action == Action::Reset {
-                self.0.node.ask(other).await?;
-                self.ask(target, action).await?;
-            } else {
-                self.ask(target, action).await?;
-                self.0.node.ask(other).await.map_err(after_a_write)?;
-            }
-            self.ask(target, Action::Peek { cost: 0 }).await.map_err(after_a_write)?
+        let is_window = target.limit.algorithm() == Algorithm::SlidingWindow;
+        let answer = if is_window && action == Action::Reset {
+            let [first, other, last] = crossing::resets(&target.budget, &target.limit);
+            self.run(target, first).await?;
+            self.0.node.ask(other).await.map_err(after_a_write)?;
+            self.run(target, last).await.map_err(after_a_write)?
         } else {
             self.ask(target, action).await?
         };
@@ -483,12 +476,14 @@ impl Shared {
         commands.iter_mut().for_each(|(command, _)| crossing::guard(command));
         let (mut looks, mut repeated) = (Vec::new(), Vec::new());
         self.ask_all(commands, |asked @ (command, tag), answers| match answers {
-            Ok([]) if command.is_guarded() => looks.push((crossing::look_for(command), asked)),
+            Ok([held]) if command.is_guarded() => {
+                looks.push((crossing::look_for(command), (asked, *held)))
+            }
             answers => take(tag, answers.map(|it| &it[usize::from(command.is_guarded())..])),
         })
         .await;
-        self.ask_all(&looks, |(_, (command, tag)), found| match found {
-            Ok(found) => repeated.push((crossing::with_copy(command, &found[0]), tag)),
+        self.ask_all(&looks, |(_, ((command, tag), held)), found| match found {
+            Ok(found) => repeated.push((crossing::with_copy(command, held, &found[0]), tag)),
             Err(failure) => take(tag, Err(&failure.clone().without_effect())),
         })
         .await;

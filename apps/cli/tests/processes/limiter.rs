@@ -436,6 +436,11 @@ fn a_sliding_window_keeps_its_use_when_its_limit_crosses_that_of_the_log() {
     }
     client.post(&path("refunded", 100, 60), "");
     assert_eq!(json(client.patch(&path("refunded", 200, 20), ""))["remaining"], 160);
+    for (limit, cost) in [(100, 1), (200, 90), (100, 90)] {
+        client.post(&path("apart", limit, cost), "");
+    }
+    assert_eq!(json(client.patch(&path("apart", 100, 90), ""))["remaining"], 99);
+    assert_eq!(json(client.get(&path("apart", 200, 1)))["remaining"], 109);
     client.delete(path("up", 200, 0).trim_end_matches("&cost=0"));
     assert_eq!(json(client.post(&path("up", 200, 1), ""))["remaining"], 199);
 }
