@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::entry::{self, Entry};
 use super::file::BackupBlock;
 use crate::app::{Expiry, Kv, split_record_key};
-use crate::collection::{Chunk, Frozen, Kind, bytes_of};
+use crate::collection::{Chunk, Frozen, bytes_of};
 use crate::long_key;
 use crate::namespace::{Namespace, configured_name};
 
@@ -67,7 +67,7 @@ impl ReadPage {
         for (block, (namespace, collections)) in page.blocks.iter_mut().zip(collections) {
             let mut collections = collections.into_iter();
             for entry in std::mem::take(&mut block.entries) {
-                let Some(collection) = Kind::of(&entry.value).and_then(|_| collections.next())
+                let Some(collection) = entry.is_bare_head().then(|| collections.next()).flatten()
                 else {
                     block.entries.push(entry);
                     continue;

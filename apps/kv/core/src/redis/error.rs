@@ -68,7 +68,7 @@ pub enum CommandError {
     #[error("this build has no scripts: it lacks the cargo feature `scripts`")]
     #[cfg(not(feature = "lua"))]
     NoLua,
-    #[error("the replies of one transaction or script have at most {0} bytes")]
+    #[error("the reply of one command, transaction or script has at most {0} bytes")]
     ReplyTooLarge(u64),
     #[error("{TOO_MUCH_WORK} {0} steps: do it in parts, or raise requests.steps_max")]
     TooMuchWork(u64),
