@@ -162,8 +162,8 @@ async fn run(count: u64, operation: impl AsyncFn(u64) -> Result<()>) -> Result<f
     Ok(cpu_seconds()? - before)
 }
 
-async fn calls(count: u64) -> Result<bool> {
-    let cluster = Cluster::start(true).await?;
+/// The CPU time of one plain change and of one call, from alternating rounds. The first round warms up.
+async fn plain_and_call(cluster: &Cluster, count: u64) -> Result<(f64, f64)> {
     let (mut plain, mut call) = (0.0, 0.0);
     for round in 0..6 {
         let of_plain = run(count / 10, async |it| cluster.add_plain(it, KEYS).await).await?;
@@ -181,7 +181,12 @@ async fn calls(count: u64) -> Result<bool> {
         call * 1e6,
         call / plain
     );
+    Ok((plain, call))
+}
 
+async fn calls(count: u64) -> Result<bool> {
+    let cluster = Cluster::start(true).await?;
+    let first = plain_and_call(&cluster, count).await?;
     let (records, before) = (cluster.records().await, cpu_seconds()?);
     // No two have the same sender and receiver, which is the most work.
     let to = |it: u64| Id::new(((it + it / KEYS + 1) % KEYS).to_string());
@@ -190,8 +195,12 @@ async fn calls(count: u64) -> Result<bool> {
     while cluster.records().await > records && began.elapsed() < Duration::from_secs(120) {
         sleep(Duration::from_millis(500)).await;
     }
-    let (message, left) =
-        ((cpu_seconds()? - before) / count as f64 - call, cluster.records().await - records);
+    let (sent, left) =
+        ((cpu_seconds()? - before) / count as f64, cluster.records().await - records);
+    // The messages take minutes, in which the speed of a shared core drifts.
+    let last = plain_and_call(&cluster, count).await?;
+    let (plain, call) = (first.0.midpoint(last.0), first.1.midpoint(last.1));
+    let message = sent - call;
     let delivered = cluster.metric("entity_messages_total").await;
     println!(
         "a message: {:.1} µs, {:.2} calls; {delivered} delivered, {left} records left",
