@@ -29,6 +29,8 @@ const LEASE_MARGIN: Duration = Duration::from_secs(5);
 const BUSY_FROM: usize = 16;
 /// A channel stays for two seconds, so this takes a thousand new ones a second.
 const BUSY_CHANNELS_MIN: usize = 2_048;
+/// At that rate, about four deliveries then share a batch in each of 256 partitions.
+const BUSY_WAIT_MAX: Duration = Duration::from_millis(750);
 const WARN_EVERY: Duration = Duration::from_secs(1);
 /// The most published messages that wait for pub/sub.
 const UNPUBLISHED_MAX: usize = 16_384;
@@ -102,6 +104,7 @@ impl RunningCourier {
             lease: limit + LEASE_MARGIN,
             busy_from: BUSY_FROM,
             busy_channels_min: BUSY_CHANNELS_MIN,
+            busy_wait_max: BUSY_WAIT_MAX,
         };
         let courier =
             handle.start_service(|start| Courier::new(handle.app(), start, settings), events);

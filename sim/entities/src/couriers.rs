@@ -22,6 +22,7 @@ const SETTINGS: CourierSettings = CourierSettings {
     lease: Duration::from_secs(2),
     busy_from: 3,
     busy_channels_min: 0,
+    busy_wait_max: Duration::from_millis(250),
 };
 
 /// An effect's mock, by the effect's name.

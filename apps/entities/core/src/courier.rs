@@ -55,6 +55,9 @@ pub struct CourierSettings {
     pub busy_from: usize,
     /// With fewer channels than this, no message waits: too few would come to share a batch.
     pub busy_channels_min: usize,
+    /// No message waits longer, even if the commands in flight wait for a node that hangs. Its acknowledgement may wait a second
+    /// more, and after two seconds the next owner's courier steps in.
+    pub busy_wait_max: Duration,
 }
 
 /// What a courier's host tells it.
@@ -262,9 +265,10 @@ impl Courier {
             }
             let command = match &task.step {
                 Step::Deliver(run) => {
+                    let wait_max = self.settings.busy_wait_max;
                     let may_wait = run.messages.len() == 1 && !run.has_more;
                     match may_wait && self.is_busy() && self.convoys.has_room() {
-                        true => self.convoys.add(now.tick, partition, key),
+                        true => self.convoys.add(now.tick + wait_max, partition, key),
                         false => self.deliver(partition, key, out),
                     }
                     continue;

@@ -12,8 +12,6 @@ use peer_ring_core::id::PartitionId;
 
 use crate::courier::follow::{CHORES_EVERY, TURNS};
 
-/// A convoy leaves within this, even if the commands in flight wait for a node that hangs.
-const WAIT_MAX: Duration = Duration::from_millis(250);
 /// Deadlines are rounded down to this, the time between two turns of the chores, so that both share a wake-up.
 const STEP: Duration = CHORES_EVERY.checked_div(TURNS as u32).unwrap();
 /// The most deliveries in all convoys. So none waits until its reading is outdated.
@@ -33,10 +31,10 @@ impl Convoys {
         self.held < HELD_MAX
     }
 
-    pub fn add(&mut self, now: Instant, partition: PartitionId, key: Bytes) {
+    /// Adds a delivery that has to leave by `latest`.
+    pub fn add(&mut self, Instant(latest): Instant, partition: PartitionId, key: Bytes) {
         let convoy = self.waiting.entry(partition).or_default();
         if convoy.is_empty() {
-            let Instant(latest) = now + WAIT_MAX;
             self.order.push_back((Instant(latest - latest % STEP.as_nanos() as u64), partition));
         }
         convoy.push_back(key);
@@ -67,10 +65,12 @@ impl Convoys {
 mod tests {
     use super::*;
 
+    const WAIT_MAX: Duration = Duration::from_millis(250);
+
     fn of(all: &[(u16, &'static str)]) -> Convoys {
         let mut convoys = Convoys::default();
         for (at, (partition, key)) in (0..).zip(all) {
-            convoys.add(Instant(at), PartitionId(*partition), Bytes::from(*key));
+            convoys.add(Instant(at) + WAIT_MAX, PartitionId(*partition), Bytes::from(*key));
         }
         convoys
     }
@@ -90,7 +90,7 @@ mod tests {
     #[test]
     fn a_courier_that_stays_busy_sends_each_convoy_in_time() {
         let mut convoys = of(&[(7, "a"), (7, "c")]);
-        convoys.add(Instant(9) + STEP, PartitionId(3), "b".into());
+        convoys.add(Instant(9) + STEP + WAIT_MAX, PartitionId(3), "b".into());
         assert_eq!(convoys.deadline(true), Some(Instant(0) + WAIT_MAX));
         assert_eq!(sent(&mut convoys, Instant(0) + WAIT_MAX), ["a", "c"]);
         assert_eq!(sent(&mut convoys, Instant(0) + STEP + WAIT_MAX), ["b"]);

@@ -21,6 +21,7 @@ impl World {
             lease: Duration::ZERO,
             busy_from,
             busy_channels_min: 5,
+            busy_wait_max: Duration::from_millis(250),
         };
         let app = EntityApp::new(Entities::new("test"));
         let courier = Courier::new(&app, Start::new(1, false), settings);
@@ -91,7 +92,7 @@ fn a_courier_with_few_channels_holds_nothing_back() {
 }
 
 #[test]
-fn commands_that_hang_delay_the_others_by_a_quarter_of_a_second() {
+fn commands_that_hang_delay_the_others_only_by_the_longest_wait() {
     let mut world = World::new(2);
     world.announce(5, 1);
     assert_eq!([0, 249, 1].map(|ms| world.sent_after(ms).len()), [2, 0, 3]);
