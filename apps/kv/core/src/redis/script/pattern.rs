@@ -2,6 +2,8 @@
 //!
 //! Lua's matcher cannot be interrupted, and may take for ever. So this one goes the same way first, and counts. It decides
 //! nothing else: the results and the errors are Lua's own.
+//!
+//! Its inner steps use no iterators or closures, which take seconds for one search in a build without optimisation.
 
 /// A match costs so many comparisons besides its own.
 const MATCH_COMPARISONS: u64 = 16;
@@ -114,7 +116,7 @@ impl<'t> Trial<'t> {
 
     fn takes(&mut self, at: usize, class: &[u8]) -> Result<bool, Ended> {
         self.spend(class.len() as u64)?;
-        Ok(self.text.get(at).is_some_and(|byte| has(class, *byte)))
+        Ok(at < self.text.len() && has(class, self.text[at]))
     }
 
     fn several(&mut self, at: usize, (class, times): (&[u8], u8), rest: &[u8]) -> Found {
@@ -130,8 +132,14 @@ impl<'t> Trial<'t> {
         while (times != b'?' || end == at) && self.takes(end, class)? {
             end += 1;
         }
-        let ends = (at + usize::from(times == b'+')..=end).rev();
-        ends.map(|end| self.follow(end, rest)).find_map(Result::transpose).transpose()
+        let (first, mut after) = (at + usize::from(times == b'+'), end + 1);
+        while after > first {
+            after -= 1;
+            if let found @ Some(_) = self.follow(after, rest)? {
+                return Ok(found);
+            }
+        }
+        Ok(None)
     }
 
     fn open(&mut self, capture: Capture, at: usize, rest: &[u8]) -> Found {
@@ -182,6 +190,11 @@ impl<'t> Trial<'t> {
 
 /// Splits off the first item, which stands for one byte.
 fn split_class(pattern: &[u8]) -> Result<(&[u8], &[u8]), Ended> {
+    if let [first, rest @ ..] = pattern
+        && !matches!(first, b'%' | b'[')
+    {
+        return Ok((std::slice::from_ref(first), rest));
+    }
     let width = |at: usize| pattern.get(at).map(|byte| 1 + usize::from(*byte == b'%')).ok_or(Ended);
     let mut end = width(0)?;
     if pattern[0] == b'[' {
@@ -202,7 +215,8 @@ fn has(class: &[u8], byte: u8) -> bool {
         [b'%', letter] => is_of_kind(*letter, byte),
         [b'[', b'^', members @ .., b']'] => !is_among(members, byte),
         [b'[', members @ .., b']'] => is_among(members, byte),
-        _ => class == [byte],
+        [only] => *only == byte,
+        _ => false,
     }
 }
 
