@@ -19,8 +19,8 @@ fn at_other_form(budget: &[u8], limit: &Limit, action: Action) -> Command {
     Command::new(name.into(), other, action)
 }
 
-/// The resets of both forms, in order. A copy in either direction that has looked before one of them is followed by another,
-/// which erases it or makes its record refuse it.
+/// The resets of both forms, in order. Each form is reset once after the other, so a copy of the old use is erased or refused,
+/// whichever way it goes.
 pub(crate) fn resets(budget: &Bytes, limit: &Limit) -> [Command; 3] {
     let own = Command::new(budget.clone(), limit.clone(), Action::Reset);
     [own.clone(), at_other_form(budget, limit, Action::Reset), own]

@@ -38,7 +38,7 @@ pub trait Session: Sized {
         None
     }
 
-    /// The same when the connection has ended, and none waits for an earlier request any more.
+    /// The next effect that is left when the connection has ended, whether it is due or not.
     fn next_left_effect(&mut self) -> Option<Effect> {
         None
     }

@@ -3,7 +3,7 @@
 //! Lua's matcher cannot be interrupted, and may take for ever. So this one goes the same way first, and counts. It decides
 //! nothing else: the results and the errors are Lua's own.
 //!
-//! Its inner steps use no iterators or closures, which take seconds for one search in a build without optimisation.
+//! The steps for plain bytes avoid iterators and closures, which double their time in a build without optimisation.
 
 /// A match costs so many comparisons besides its own.
 const MATCH_COMPARISONS: u64 = 16;
