@@ -23,13 +23,14 @@ pub enum Failure {
     },
     /// Too few replicas answered within the command's deadline.
     #[error(
-        "timed out: {acked} of {wanted} owners answered{}",
+        "timed out{}{}",
+        if *.wanted > 0 { format!(": {} of {} owners answered", .acked, .wanted) } else { String::new() },
         if *.may_have_happened { "; the write may have happened" } else { "" }
     )]
     TimedOut {
         /// The number of acknowledgements received.
         acked: u8,
-        /// The number required.
+        /// The number required, or 0 if it is not known.
         wanted: u8,
         /// Whether the command may have taken effect somewhere.
         may_have_happened: bool,
@@ -246,5 +247,14 @@ mod tests {
         assert!(failure.may_have_happened());
         assert!(!Failure::Overloaded.may_have_happened());
         assert!(Failure::CODES.contains(&failure.code()));
+    }
+
+    #[test]
+    fn a_timeout_counts_the_owners_only_if_it_knows_them() {
+        let text = |acked, wanted| {
+            Failure::TimedOut { acked, wanted, may_have_happened: true }.to_string()
+        };
+        assert_eq!(text(0, 2), "timed out: 0 of 2 owners answered; the write may have happened");
+        assert_eq!(text(0, 0), "timed out; the write may have happened");
     }
 }
