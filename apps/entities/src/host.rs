@@ -11,7 +11,7 @@ use futures::{FutureExt, StreamExt, stream};
 use peer_ring::{Callers, Handle, ServiceHandle};
 use peer_ring_core::panic::text_of;
 use peer_ring_entities_core::internal::{
-    Courier, CourierSettings, Event, Letter, Outcome, Request, StartedEffect,
+    BUSY_WAIT_MAX, Courier, CourierSettings, Event, Letter, Outcome, Request, StartedEffect,
 };
 use peer_ring_entities_core::{EffectId, EntityApp};
 use peer_ring_server::{Problems, Section};
@@ -29,8 +29,6 @@ const LEASE_MARGIN: Duration = Duration::from_secs(5);
 const BUSY_FROM: usize = 16;
 /// A channel stays for two seconds, so this takes a thousand new ones a second.
 const BUSY_CHANNELS_MIN: usize = 2_048;
-/// At that rate, about four deliveries then share a batch in each of 256 partitions.
-const BUSY_WAIT_MAX: Duration = Duration::from_millis(750);
 const WARN_EVERY: Duration = Duration::from_secs(1);
 /// The most published messages that wait for pub/sub.
 const UNPUBLISHED_MAX: usize = 16_384;

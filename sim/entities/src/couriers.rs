@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use peer_ring_core::actor::Instant;
 use peer_ring_entities::internal::{
-    Courier, CourierSettings, Event, Letter, Outcome, Request, StartedEffect,
+    BUSY_WAIT_MAX, Courier, CourierSettings, Event, Letter, Outcome, Request, StartedEffect,
 };
 use peer_ring_entities::{EffectId, EntityApp};
 use peer_ring_sim_core::Stream;
@@ -53,6 +53,7 @@ pub(crate) struct Release<'a> {
     pub app: &'a EntityApp,
     pub is_newest: bool,
     pub mocks: &'a Mocks,
+    pub has_long_waits: bool,
 }
 
 impl Couriers {
@@ -63,7 +64,10 @@ impl Couriers {
         node: NodeIndex,
         release: &Release<'_>,
     ) -> &Courier {
-        if self.services.start(world, node, |start| Courier::new(release.app, start, SETTINGS)) {
+        let busy_wait_max =
+            if release.has_long_waits { BUSY_WAIT_MAX } else { SETTINGS.busy_wait_max };
+        let settings = CourierSettings { busy_wait_max, ..SETTINGS };
+        if self.services.start(world, node, |start| Courier::new(release.app, start, settings)) {
             self.started.insert(node, world.starts(node));
             self.running.remove(&node);
             self.armed.remove(&node);

@@ -71,6 +71,8 @@ pub struct Settings {
     allows_losses: bool,
     /// The milliseconds between the jobs of an operator who backs up and restores, if there is one.
     restores_every_ms: Option<u64>,
+    /// Whether a busy courier holds messages back as long as a real node's. Otherwise more of them leave amid faults.
+    has_long_waits: bool,
 }
 
 /// The state of a run outside its records.
@@ -110,7 +112,13 @@ impl EntitySubject {
         self.excused.load(Ordering::Relaxed)
     }
 
-    fn release(&self, memory: &Memory, world: &World, node: NodeIndex) -> Release<'_> {
+    fn release(
+        &self,
+        settings: &Settings,
+        memory: &Memory,
+        world: &World,
+        node: NodeIndex,
+    ) -> Release<'_> {
         let is_upgraded =
             memory.starts.get(usize::from(node.0)).is_some_and(|it| world.starts(node) > *it);
         let former = self.former.as_ref().filter(|_| world.has_former_apps(node) && !is_upgraded);
@@ -118,12 +126,18 @@ impl EntitySubject {
             app: former.unwrap_or(&self.app),
             is_newest: former.is_none(),
             mocks: &self.mocks,
+            has_long_waits: settings.has_long_waits,
         }
     }
 
-    fn wake_all(&self, memory: &mut Memory, world: &mut World) -> Result<(), Violation> {
+    fn wake_all(
+        &self,
+        settings: &Settings,
+        memory: &mut Memory,
+        world: &mut World,
+    ) -> Result<(), Violation> {
         for node in Vec::from_iter(world.up()) {
-            let release = self.release(memory, world, node);
+            let release = self.release(settings, memory, world, node);
             memory.couriers.serve((world, node), &release, ServiceEvent::Wake)?;
         }
         Ok(())
@@ -162,7 +176,9 @@ impl Subject for EntitySubject {
         let allows_losses = self.sizes.is_none() && stream.below(8) == 0;
         let has_restores = self.sizes.is_none() && !allows_losses && stream.below(4) == 0;
         let restores_every_ms = has_restores.then(|| stream.within(200..=2_000));
-        let settings = Settings { has_two_releases, allows_losses, restores_every_ms };
+        let has_long_waits = stream.below(2) == 0;
+        let settings =
+            Settings { has_two_releases, allows_losses, restores_every_ms, has_long_waits };
         (self.sizes.unwrap_or(drawn), settings)
     }
 
@@ -197,12 +213,12 @@ impl Subject for EntitySubject {
 
     fn intercept(
         &self,
-        _: &Settings,
+        settings: &Settings,
         memory: &mut Memory,
         (world, node): (&mut World, NodeIndex),
         (call, agreed): &mut Self::Call,
     ) -> Option<Self::Reply> {
-        let release = self.release(memory, world, node);
+        let release = self.release(settings, memory, world, node);
         *agreed = memory.couriers.of(world, node, &release).agreed(&call.to.kind);
         call.letter.clone().err().map(Err)
     }
@@ -221,7 +237,7 @@ impl Subject for EntitySubject {
             let pause = (!memory.couriers.is_healed).then_some(Duration::from_millis(every_ms));
             memory.operator.work(world, node, pause);
         }
-        let release = self.release(memory, world, node);
+        let release = self.release(settings, memory, world, node);
         memory.couriers.serve((world, node), &release, event)
     }
 
@@ -259,7 +275,7 @@ impl Subject for EntitySubject {
             Step::HoldTimers => memory.couriers.holds_timers = true,
             Step::WakeCouriers => {}
         }
-        self.wake_all(memory, world).map(|()| Some(Duration::from_millis(250)))
+        self.wake_all(settings, memory, world).map(|()| Some(Duration::from_millis(250)))
     }
 
     fn ask(
@@ -368,6 +384,7 @@ impl Subject for EntitySubject {
             has_two_releases: has("two-releases"),
             allows_losses: has("losses"),
             restores_every_ms: every.and_then(|it| it.parse().ok()),
+            has_long_waits: has("long-waits"),
         };
         if settings.to_string() == words {
             Ok(settings)
@@ -397,6 +414,7 @@ impl fmt::Display for Settings {
             self.has_two_releases.then_some("two-releases"),
             self.allows_losses.then_some("losses"),
             restores.as_deref(),
+            self.has_long_waits.then_some("long-waits"),
         ];
         f.write_str(&Vec::from_iter(words.into_iter().flatten()).join(" "))
     }

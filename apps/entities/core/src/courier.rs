@@ -44,6 +44,10 @@ const PROBE_EVERY: Duration = Duration::from_millis(100);
 /// A wall clock that has moved so far against the monotonic one was set.
 const JUMP_MIN: Duration = Duration::from_millis(500);
 
+/// A node's [`CourierSettings::busy_wait_max`]. At a thousand deliveries a second, about four share a batch in each of 256
+/// partitions.
+pub const BUSY_WAIT_MAX: Duration = Duration::from_millis(750);
+
 /// A courier's limits.
 #[derive(Clone, Copy, Debug)]
 pub struct CourierSettings {

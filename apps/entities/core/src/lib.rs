@@ -50,7 +50,9 @@ pub mod internal {
     pub use crate::app::command::{Command, Mend, Outcome, Reply};
     pub use crate::app::inspect::{Pending, Shown, Stuck};
     pub use crate::codec::{decode, describe, encode};
-    pub use crate::courier::{Counts, Courier, CourierSettings, Event, Request, StartedEffect};
+    pub use crate::courier::{
+        BUSY_WAIT_MAX, Counts, Courier, CourierSettings, Event, Request, StartedEffect,
+    };
     pub use crate::entity::{IsResult, NoResult, Unsent};
     pub use crate::keys::{Address, JobKey, JobName, Stored};
     pub use crate::records::{Channel, Job, Letter, Mark, PARKED, read};
