@@ -126,6 +126,30 @@ fn a_script_publishes_before_an_error_of_its_own_but_not_if_it_is_stopped() {
 }
 
 #[test]
+fn a_script_behind_a_stalled_request_publishes_when_its_connection_is_killed() {
+    let mut cluster = Growing::new("ring: {bootstrap_expect: 2, replicas: 1, partitions: 16}\n");
+    let patient = ["PEER_RING_REQUESTS_TIMEOUT_MS", "PEER_RING_MEMBERSHIP_DOWN_AFTER_MS"];
+    (0..2).for_each(|at| cluster.launch_with(at, &patient.map(|name| (name, "60000"))));
+    cluster.wait_replicated();
+    let owner =
+        |key: &u32| cluster.client(0).get(&format!("/v1/ring/owners/{key}")).unwrap().json();
+    let [near, far] =
+        ["n1", "n2"].map(|name| (0..).find(|it| owner(it)["owners"][0] == name).unwrap());
+    let [mut listener, mut writer, mut other] = [0; 3].map(|at| cluster.redis(at));
+    listener.ask("SUBSCRIBE news");
+    let id = writer.ask("CLIENT ID");
+    let stalled = cluster.take(1);
+    stalled.signal("STOP");
+
+    let script = "redis.call('SET', KEYS[1], 'made') redis.call('PUBLISH', 'news', 'left')";
+    writer.send(&format!("GET {far}\r\nEVAL \"{script}\" 1 {near}"));
+    until("the script has run", PATIENCE, || other.ask(&format!("GET {near}")) == "made");
+    other.ask("PUBLISH news first");
+    assert_eq!(other.ask(&format!("CLIENT KILL ID {}", &id[1..])), ":1");
+    assert_eq!(listener.take(2), ["*[message news first]", "*[message news left]"]);
+}
+
+#[test]
 fn a_script_whose_message_is_refused_says_so() {
     let folder = tempfile::tempdir().unwrap();
     let users = ["ann read,write:default", "bob read,write:*"];
