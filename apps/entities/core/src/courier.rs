@@ -270,7 +270,8 @@ impl Courier {
             let command = match &task.step {
                 Step::Deliver(run) => {
                     let wait_max = self.settings.busy_wait_max;
-                    let may_wait = run.messages.len() == 1 && !run.has_more;
+                    let was_stale = std::mem::take(&mut task.was_stale);
+                    let may_wait = run.messages.len() == 1 && !run.has_more && !was_stale;
                     match may_wait && self.is_busy() && self.convoys.has_room() {
                         true => self.convoys.add(now.tick + wait_max, partition, key),
                         false => self.deliver(partition, key, out),

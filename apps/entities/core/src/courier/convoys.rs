@@ -14,7 +14,7 @@ use crate::courier::follow::{CHORES_EVERY, TURNS};
 
 /// Deadlines are rounded down to this, the time between two turns of the chores, so that both share a wake-up.
 const STEP: Duration = CHORES_EVERY.checked_div(TURNS as u32).unwrap();
-/// The most deliveries in all convoys. So none waits until its reading is outdated.
+/// The most deliveries in all convoys. So one seldom waits until its reading is outdated.
 const HELD_MAX: usize = 4_096;
 
 /// The keys of the tasks that wait.

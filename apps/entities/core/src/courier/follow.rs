@@ -194,6 +194,7 @@ impl Courier {
                 (Chore::Ack { upto: upto.min(last), eras: run.eras, error }, at)
             }
             (Step::Deliver(_), Reply::Stale { floor, era }) => {
+                task.was_stale = true;
                 (Chore::Read { floor, era: Some(era) }, None)
             }
             (Step::Start(job), Reply::Claimed(letter)) => {

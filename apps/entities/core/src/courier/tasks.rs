@@ -37,6 +37,8 @@ pub(super) struct Task {
     pub heard: Stamp,
     /// The messages in the channel, as last announced.
     pub count: u32,
+    /// Whether its last run was refused as too old. The next joins no convoy, where it could become so again.
+    pub was_stale: bool,
 }
 
 /// What is done next.
@@ -109,7 +111,7 @@ impl Tasks {
         let key = Bytes::copy_from_slice(key);
         self.all.insert(
             key.clone(),
-            Task { step, place: None, failures: 0, heard: Stamp::ZERO, count: 0 },
+            Task { step, place: None, failures: 0, heard: Stamp::ZERO, count: 0, was_stale: false },
         );
         self.plan(&key, at);
         true
