@@ -145,21 +145,10 @@ impl Settlement {
         Self { ticket: Ticket { at, serial: 0 }, used: cost }
     }
 
-    /// The notice that the command is not to run on an empty record. Its only answer then has the record's last serial, as
-    /// that of a slot.
+    /// The notice that the command is not to run on an empty record. It then has no answers. Otherwise the notice's answer is
+    /// *over*, unless the owner ignores it.
     pub(crate) const UNLESS_EMPTY: Self =
-        Self { ticket: Ticket { at: Wall(0), serial: u64::MAX - 1 }, used: 0 };
-
-    /// The notice of what a sliding window's other record has `used`. Only an empty record takes it, and only if its serial is
-    /// still the one that was `seen`. That stands in place of the ticket's time.
-    pub(crate) const fn copying(used: u64, seen: u64) -> Self {
-        Self { ticket: Ticket { at: Wall(seen), serial: u64::MAX }, used }
-    }
-
-    /// The serial that was seen, if it is [such a notice](Self::copying).
-    pub(crate) fn copies_after(&self) -> Option<u64> {
-        (self.ticket.serial == u64::MAX).then_some(self.ticket.at.0)
-    }
+        Self { ticket: Ticket { at: Wall(0), serial: u64::MAX }, used: 0 };
 }
 
 impl Command {
@@ -182,11 +171,9 @@ impl Command {
     ) -> (SmallVec<[Answer; 1]>, Option<(Stored, Wall)>) {
         let Some((last, _)) = self.actions.last() else { return Default::default() };
         let mut budget = stored.map_or_else(|| Budget::new(last), |Stored::First(budget)| budget);
-        if self.is_guarded()
-            && let slot @ Some(_) = budget.last_ticket_if_empty(last, wall)
-        {
-            let decision = Decision { slot, ..Decision::default() };
-            return ([Answer { decision, share: None }].into(), None);
+        let is_guarded = self.is_guarded();
+        if is_guarded && budget.is_empty(last, wall) {
+            return Default::default();
         }
         let mut has_changed = false;
         let apply = |(limit, action): &(Limit, Action)| {
@@ -194,7 +181,8 @@ impl Command {
             has_changed |= changes;
             answer
         };
-        let answers = self.actions.iter().map(apply).collect();
+        let mut answers: SmallVec<[Answer; 1]> = self.actions.iter().map(apply).collect();
+        answers[0].decision.is_over |= is_guarded;
         let expires =
             has_changed.then(|| budget.idle_at(last).after(Duration::from_millis(KEPT_FOR_MS)));
         (answers, expires.map(|expires| (Stored::First(budget), expires)))
@@ -204,7 +192,7 @@ impl Command {
 impl App for Budgets {
     const NAME: &'static str = "limiter";
     type Command = Command;
-    /// One for each action, or one in all if a notice has held the command back.
+    /// One for each action, or none if a notice has held the command back.
     type Reply = SmallVec<[Answer; 1]>;
 
     const POSITION: Option<fn(&[u8]) -> Key> = Some(Key::new);

@@ -22,8 +22,6 @@ use crate::meter::Meter;
 const SHARES_MAX: usize = 128;
 /// For at least so long after the notice that costs come late, refused ones count. It is stored for twice that.
 const LATE_FOR_MS: u64 = 15 * 60_000;
-/// It marks a sliding window that would still count something without its refunds. No share has this serial.
-const REFUNDED: Ticket = Ticket { at: Wall(0), serial: u64::MAX - 2 };
 
 /// It is stored, so its fields must stay as they are.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,7 +33,7 @@ pub struct Budget {
     shares: Vec<OpenShare>,
 }
 
-/// One without an amount is a mark: [`REFUNDED`], or with the serial zero, that costs come late.
+/// One with the serial zero has no amount, and marks that costs come late.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct OpenShare {
     ticket: Ticket,
@@ -53,9 +51,7 @@ impl Budget {
     /// Carries out an action at the time `wall`. Also returns whether the budget must be stored.
     pub fn apply(&mut self, limit: &Limit, action: &Action, wall: Wall) -> (Answer, bool) {
         if *action == Action::Reset {
-            // No copy that is under way may undo it.
-            let serial = self.serial + u64::from(limit.algorithm == Algorithm::SlidingWindow);
-            *self = Self { serial, ..Self::new(limit) };
+            *self = Self { serial: self.serial, ..Self::new(limit) };
         }
         self.now = if planted!("budget-clock-goes-back") { wall.0 } else { self.now.max(wall.0) };
         let now = self.now;
@@ -87,9 +83,6 @@ impl Budget {
             Action::Settle(settled) => self.settle(limit, settled),
             Action::Refund { .. } if limit.algorithm == Algorithm::Concurrency => false,
             Action::Refund { cost } => {
-                if limit.algorithm == Algorithm::SlidingWindow {
-                    self.mark_refund(limit);
-                }
                 self.meter.refund(limit, now, *cost);
                 true
             }
@@ -106,25 +99,10 @@ impl Budget {
         (answer, has_changed)
     }
 
-    /// Its last ticket, if it is empty at the time `wall`.
-    pub fn last_ticket_if_empty(&mut self, limit: &Limit, wall: Wall) -> Option<Ticket> {
+    /// Whether nothing counts at the time `wall`, and no share is open.
+    pub fn is_empty(&mut self, limit: &Limit, wall: Wall) -> bool {
         self.apply(limit, &Action::Peek { cost: 0 }, wall);
-        self.is_empty(limit).then_some(Ticket { at: Wall(self.now), serial: self.serial })
-    }
-
-    /// Whether nothing counts, and no refund is the reason. The other record may have the hits that were refunded.
-    fn is_empty(&self, limit: &Limit) -> bool {
-        self.meter.used(limit, self.now) == 0 && self.shares.iter().all(|it| it.ticket != REFUNDED)
-    }
-
-    fn mark_refund(&mut self, limit: &Limit) {
-        let until = self.now.saturating_add(self.meter.wait_for(limit, self.now, limit.burst));
-        match self.shares.iter_mut().find(|it| it.ticket == REFUNDED) {
-            Some(mark) => mark.until = mark.until.max(until),
-            None => {
-                self.shares.push(OpenShare { ticket: REFUNDED, amount: 0, is_paid: false, until })
-            }
-        }
+        self.meter.used(limit, self.now) == 0 && self.shares.is_empty()
     }
 
     /// From when it is as good as a new one.
@@ -220,13 +198,6 @@ impl Budget {
             if ticket.serial == 0 {
                 has_changed |= self.take_notice(limit, settlement);
                 continue;
-            }
-            // The serial is lower if the record has expired meanwhile.
-            if settlement.copies_after().is_some_and(|seen| self.serial <= seen)
-                && self.is_empty(limit)
-            {
-                self.meter.charge(limit, self.now, *used, 0);
-                has_changed |= *used > 0;
             }
             let Some(place) = self.shares.iter().position(|it| it.ticket == *ticket) else {
                 continue;

@@ -1,172 +1,137 @@
-//! A sliding window whose limit has crossed [`LOG_MAX`].
+//! Which of a sliding window's two records a command runs at.
 //!
-//! Its log and its weighted form are two records, with different owners. So an empty record decides nothing until it has
-//! been told the other's use. The caller looks that up, and sends the command again. A copy counts from when it is made.
+//! A limit up to [`LOG_MAX`] names one record, and a higher limit another, with different owners. A window begins in the record
+//! that its limit names, and stays there under any limit until it is empty. So an empty record holds a command back, and its
+//! caller looks at the other. Nothing is copied, so nothing can be counted twice or be forgotten.
 //!
-//! A refund changes only the record that it names, since the other may hold different hits. A reset comes to both.
+//! Both are in use only if limits of both kinds have begun an empty window at once, or if a node of 81d00dc took part. Each
+//! limit then keeps to the record that it names.
+
+use std::hash::{BuildHasher, RandomState};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use bytes::Bytes;
+use peer_ring_core::actor::Instant;
 
 use crate::app::{Action, Answer, Command, Settlement};
-use crate::limit::{Algorithm, COUNT_MAX, LOG_MAX, Limit, Mode};
+use crate::limit::{Algorithm, LOG_MAX, Limit};
 
-/// An action on the other form of a sliding window.
-fn at_other_form(budget: &[u8], limit: &Limit, action: Action) -> Command {
-    let mut name = budget.to_vec();
-    name[0] ^= b'l' ^ b'w';
-    let (count, burst) = (LOG_MAX + u64::from(limit.has_log()), COUNT_MAX);
-    let other = Limit { count, burst, mode: Mode::Exact, slack: 0, ..limit.clone() };
-    Command::new(name.into(), other, action)
+/// The most windows that [`Moved`] knows.
+const MOVED_MAX: usize = 1_024;
+/// It knows one for so long at most.
+const KNOWN_FOR: Duration = Duration::from_secs(4);
+
+/// What a caller has sent for a command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Step {
+    /// The command, with its guard.
+    First,
+    /// A look at the other record. The command itself would run at an owner that ignores guards.
+    Look,
+    /// The command, to that record. It keeps its guard, since only the record that its limit names may begin a window.
+    Second,
+    /// The command without a guard, to the record that its limit names.
+    Last,
 }
 
-/// The resets of both forms, in order. Each form is reset once after the other, so a copy of the old use is erased or refused,
-/// whichever way it goes.
-pub(crate) fn resets(budget: &Bytes, limit: &Limit) -> [Command; 3] {
-    let own = Command::new(budget.clone(), limit.clone(), Action::Reset);
-    [own.clone(), at_other_form(budget, limit, Action::Reset), own]
+/// The busy windows that were found in the record which their limit does not name. Their commands try that one first.
+pub(crate) struct Moved {
+    hashes: Box<[AtomicU64]>,
+    hasher: RandomState,
 }
 
-/// Keeps a command from running on an empty record, if it depends on a sliding window's use.
-pub(crate) fn guard(command: &mut Command) {
-    let depends = |(limit, action): &&(Limit, Action)| {
-        limit.algorithm == Algorithm::SlidingWindow
-            && matches!(action, Action::Hit { .. } | Action::Peek { .. } | Action::Refund { .. })
-    };
-    if let Some((limit, _)) = command.actions.iter().find(depends) {
+/// Keeps a sliding window's command from running on an empty record, and turns it to the other if the window `has_moved`.
+pub(crate) fn guard(command: &mut Command, has_moved: impl FnOnce(&[u8]) -> bool) {
+    let Some((limit, action)) = command.actions.first() else { return };
+    if limit.algorithm == Algorithm::SlidingWindow && *action != Action::Reset {
         command.actions.insert(0, (limit.clone(), Action::Settle(vec![Settlement::UNLESS_EMPTY])));
+        if has_moved(&command.budget) {
+            command.budget = other(&command.budget);
+        }
     }
 }
 
-/// The look at the other form, for a guarded command that has not run.
-pub(crate) fn look_for(command: &Command) -> Command {
-    at_other_form(&command.budget, &command.actions[0].0, Action::hit(0))
+/// The command for the other record, if `action` resets a sliding window.
+pub(crate) fn other_reset(budget: &[u8], limit: &Limit, action: &Action) -> Option<Command> {
+    (limit.algorithm == Algorithm::SlidingWindow && *action == Action::Reset).then(|| {
+        let count = LOG_MAX + u64::from(limit.has_log());
+        Command::new(other(budget), Limit { count, burst: count, ..limit.clone() }, Action::Reset)
+    })
 }
 
-/// The command that was `held` back, with the use that the look has `found` in place of its guard.
-pub(crate) fn with_copy(command: &Command, held: &Answer, found: &Answer) -> Command {
-    let (mut command, used) = (command.clone(), COUNT_MAX - found.decision.remaining);
-    let seen = held.decision.slot.map_or(0, |it| it.serial);
-    command.actions[0].1 = Action::Settle(vec![Settlement::copying(used, seen)]);
-    command
+fn other(budget: &[u8]) -> Bytes {
+    let mut name = budget.to_vec();
+    name[0] ^= b'l' ^ b'w';
+    name.into()
+}
+
+/// Whether it goes to the record that its limit names.
+fn is_at_own(command: &Command) -> bool {
+    command.budget[0].eq_ignore_ascii_case(&b'l') == command.actions[0].0.has_log()
+}
+
+impl Step {
+    /// What follows the `answers` to what was `sent` for the `first` command. `None` if they are that command's.
+    pub fn next(
+        self,
+        first: &Command,
+        sent: &Command,
+        answers: &[Answer],
+    ) -> Option<(Command, Self)> {
+        match (self, answers) {
+            (Self::First, []) if first.is_guarded() => {
+                let guard = &first.actions[0];
+                // A shadow's hit has a shorter timeout.
+                let actions =
+                    [guard.clone(), (guard.0.clone(), Action::hit(0))].into_iter().collect();
+                Some((Command { budget: other(&sent.budget), actions }, Self::Look))
+            }
+            (Self::Look, [guard, ..]) if guard.decision.is_over => {
+                Some((Command { budget: sent.budget.clone(), ..first.clone() }, Self::Second))
+            }
+            (Self::Look, _) | (Self::Second, []) => {
+                let mut last = first.clone();
+                last.actions[0].1 = Action::Settle(Vec::new());
+                if !is_at_own(first) {
+                    last.budget = other(&first.budget);
+                }
+                Some((last, Self::Last))
+            }
+            (Self::First | Self::Second | Self::Last, _) => None,
+        }
+    }
+}
+
+impl Default for Moved {
+    fn default() -> Self {
+        Self { hashes: (0..MOVED_MAX).map(|_| 0.into()).collect(), hasher: RandomState::new() }
+    }
+}
+
+impl Moved {
+    /// Whether the window with this name was lately found in its other record.
+    pub fn has(&self, budget: &[u8], now: Instant) -> bool {
+        let (place, hash) = self.place_of(budget, now);
+        place.load(Ordering::Relaxed) == hash
+    }
+
+    /// Notes where a search has ended.
+    pub fn note(&self, ran: &Command, now: Instant) {
+        if is_at_own(ran) {
+            let (place, hash) = self.place_of(&ran.budget, now);
+            _ = place.compare_exchange(hash, 0, Ordering::Relaxed, Ordering::Relaxed);
+        } else {
+            let (place, hash) = self.place_of(&other(&ran.budget), now);
+            place.store(hash, Ordering::Relaxed);
+        }
+    }
+
+    fn place_of(&self, budget: &[u8], now: Instant) -> (&AtomicU64, u64) {
+        let hash = self.hasher.hash_one((budget, now.0 / KNOWN_FOR.as_nanos() as u64));
+        (&self.hashes[hash as usize % MOVED_MAX], hash)
+    }
 }
 
 #[cfg(test)]
-mod tests {
-    use std::collections::BTreeMap;
-
-    use peer_ring_core::actor::Wall;
-
-    use super::*;
-    use crate::app::{Stored, name_of};
-    use crate::limit::tests::parse;
-
-    fn window(count: u64) -> (Bytes, Limit) {
-        let limit = parse(&format!("algorithm=sliding-window limit={count} period=1h")).unwrap();
-        (name_of(&limit, b"k", false), limit)
-    }
-
-    #[derive(Default)]
-    struct Owners(BTreeMap<Bytes, Stored>);
-
-    impl Owners {
-        fn run(&mut self, command: &Command) -> Vec<Answer> {
-            let (answers, written) = command.run(self.0.get(&command.budget).cloned(), Wall(9));
-            self.0.extend(written.map(|(stored, _)| (command.budget.clone(), stored)));
-            answers.to_vec()
-        }
-
-        /// Runs the `actions` under a limit of `count`. All make each step before any makes the next.
-        fn race(&mut self, count: u64, actions: &[Action]) -> Vec<Answer> {
-            let (name, limit) = window(count);
-            let (mut answers, mut held) = (Vec::new(), Vec::new());
-            for action in actions {
-                let mut command = Command::new(name.clone(), limit.clone(), action.clone());
-                guard(&mut command);
-                match self.run(&command)[..] {
-                    [it] => held.push(with_copy(&command, &it, &self.run(&look_for(&command))[0])),
-                    ref all => answers.push(all[1]),
-                }
-            }
-            answers.extend(held.iter().map(|command| self.run(command)[1]));
-            answers
-        }
-    }
-
-    #[test]
-    fn hits_that_race_with_the_copy_get_only_what_was_left() {
-        for (before, after) in [(200, 100), (128, 129), (129, 128)] {
-            let mut owners = Owners::default();
-            owners.race(before, &[Action::hit(80)]);
-            let answers = owners.race(after, &vec![Action::hit(1); 80]);
-            let admitted = answers.iter().filter(|it| !it.decision.is_over).count();
-            assert_eq!(admitted as u64, after - 80);
-        }
-    }
-
-    #[test]
-    fn the_use_is_copied_once_whatever_races() {
-        let (hit, refund) = (Action::hit, |cost| Action::Refund { cost });
-        for (actions, left) in [
-            (vec![hit(0), hit(0), hit(7), Action::Peek { cost: 1 }], 191),
-            (vec![hit(1), refund(1), hit(1)], 197),
-            (vec![refund(1), hit(5), refund(2)], 196),
-        ] {
-            let mut owners = Owners::default();
-            owners.race(100, &[hit(2)]);
-            owners.race(200, &actions);
-            assert_eq!(owners.race(200, &[hit(0)])[0].decision.remaining, left, "{actions:?}");
-        }
-    }
-
-    #[test]
-    fn no_copy_undoes_a_reset_in_any_order_of_their_steps() {
-        let orders = (0..64_u8).filter(|it| it.count_ones() == 3);
-        let limits = [(100, 200, 100), (100, 200, 200), (200, 100, 100), (200, 100, 200)];
-        for (order, (before, after, named)) in orders.flat_map(|it| limits.map(|all| (it, all))) {
-            let (mut owners, (name, limit)) = (Owners::default(), window(named));
-            owners.race(before, &[Action::hit(60)]);
-            let mut resets = resets(&name, &limit).into_iter();
-            let (name, limit) = window(after);
-            let (mut hit, mut answers) = (Command::new(name, limit, Action::hit(1)), Vec::new());
-            guard(&mut hit);
-            for step in 0..6 {
-                match answers[..] {
-                    _ if order >> step & 1 == 1 => _ = owners.run(&resets.next().unwrap()),
-                    [] => answers.extend(owners.run(&hit)),
-                    [_] => answers.extend(owners.run(&look_for(&hit))),
-                    [held, found, ..] => _ = owners.run(&with_copy(&hit, &held, &found)),
-                }
-            }
-            let left = owners.race(after, &[Action::hit(0)])[0].decision.remaining;
-            assert!(
-                left >= after - 1,
-                "{order:06b}, {before} to {after}, reset at {named}: {left}"
-            );
-        }
-    }
-
-    #[test]
-    fn a_record_that_was_reset_copies_what_the_other_has_counted_since() {
-        let (mut owners, (name, limit)) = (Owners::default(), window(200));
-        resets(&name, &limit).iter().for_each(|it| _ = owners.run(it));
-        owners.race(100, &[Action::hit(80)]);
-        assert_eq!(owners.race(200, &[Action::hit(1)])[0].decision.remaining, 119);
-    }
-
-    #[test]
-    fn what_was_refunded_is_not_copied_again() {
-        let mut owners = Owners::default();
-        owners.race(100, &[Action::hit(80)]);
-        let answers = owners.race(200, &[Action::Refund { cost: 80 }, Action::hit(1)]);
-        assert_eq!(answers[1].decision.remaining, 199);
-        owners.race(200, &[Action::Refund { cost: 1 }]);
-        assert_eq!(owners.race(200, &[Action::hit(0)])[0].decision.remaining, 200);
-    }
-
-    #[test]
-    fn a_look_at_an_unused_key_stores_nothing() {
-        let mut owners = Owners::default();
-        assert_eq!(owners.race(200, &[Action::hit(0)])[0].decision.remaining, 200);
-        assert!(owners.0.is_empty());
-    }
-}
+mod tests;

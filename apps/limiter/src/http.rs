@@ -137,9 +137,11 @@ impl Call {
             (&Method::PATCH, Some(cost), None) => Ok(Self::Refund(cost)),
             (&Method::PATCH, None, Some(slot)) => Ok(Self::Release(slot)),
             (&Method::DELETE, None, None) => Ok(Self::Reset),
-            _ => Err(bad_parameter(
-                "GET takes no slot, PATCH has a cost or a slot, and DELETE has neither",
-            )),
+            (&Method::PATCH, ..) => {
+                Err(bad_parameter("give either the cost to refund, or the slot to release"))
+            }
+            (&Method::DELETE, ..) => Err(bad_parameter("a reset takes no cost and no slot")),
+            _ => Err(bad_parameter("slot: only POST and PATCH take one")),
         }
     }
 

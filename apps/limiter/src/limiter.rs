@@ -17,7 +17,7 @@ use smallvec::SmallVec;
 use tokio::sync::watch;
 
 use crate::app::{Action, Answer, Budgets, Command, Settlement, name_of};
-use crate::crossing;
+use crate::crossing::{self, Moved, Step};
 use crate::decision::{Decision, Ticket};
 use crate::holder::{Errand, Holder, Turn};
 use crate::limit::{Algorithm, Limit, Mode};
@@ -63,6 +63,7 @@ pub(crate) struct Shared {
     /// The requests of Envoy's whose domain the rules lack.
     pub astray: AtomicU64,
     stripes: [Mutex<HashMap<Bytes, Holder>>; STRIPES],
+    moved: Moved,
     pub hasher: RandomState,
     /// Wakes the ticking task when a holder is added.
     added: watch::Sender<()>,
@@ -125,7 +126,7 @@ impl Limiter {
 
     fn start(node: Handle<Budgets>, rules: Watched<CountedRules>) -> Self {
         let (stripes, hasher) = (std::array::from_fn(|_| Mutex::default()), RandomState::new());
-        let ((unnamed, details, astray), started) = (Default::default(), uptime());
+        let ((unnamed, details, astray, moved), started) = (Default::default(), uptime());
         let (added, additions) = watch::channel(());
         let shared = Arc::new(Shared {
             node,
@@ -134,6 +135,7 @@ impl Limiter {
             details,
             astray,
             stripes,
+            moved,
             hasher,
             added,
             started,
@@ -321,15 +323,11 @@ impl Limiter {
         if let Some(errand) = errand {
             self.ask(target, errand.action).await?;
         }
-        let is_window = target.limit.algorithm() == Algorithm::SlidingWindow;
-        let answer = if is_window && action == Action::Reset {
-            let [first, other, last] = crossing::resets(&target.budget, &target.limit);
-            self.run(target, first).await?;
+        let other = crossing::other_reset(&target.budget, &target.limit, &action);
+        let answer = self.ask(target, action).await?;
+        if let Some(other) = other {
             self.0.node.ask(other).await.map_err(after_a_write)?;
-            self.run(target, last).await.map_err(after_a_write)?
-        } else {
-            self.ask(target, action).await?
-        };
+        }
         self.0.holders(&target.budget).get_mut(&target.budget).map(Holder::close);
         Ok(answer.decision)
     }
@@ -453,45 +451,56 @@ impl Shared {
                 if let Some(errand) = errand_of(holder, now) {
                     let command =
                         Command::new(budget.clone(), holder.limit().clone(), errand.action.clone());
-                    commands.push((command, errand));
+                    commands.push((command, (budget.clone(), holder.limit().clone(), errand)));
                 }
                 !holder.is_idle(now)
             });
         }
-        self.ask_all(&commands, |(Command { budget, actions }, errand), answers| {
+        self.decide_all(&mut commands, |(budget, limit, errand), answers| {
             // After a failure the holder sends it again.
             if let Ok(answers) = answers {
-                let _ = self.take_answer(budget, &actions[0].0, errand, answers[0]);
+                let _ = self.take_answer(budget, limit, errand, answers[0]);
             }
         })
         .await;
     }
 
-    /// As [`Shared::ask_all`], and a sliding window keeps the use that it had before a [`crossing`].
-    async fn decide_all<T>(
+    /// As [`Shared::ask_all`], and a sliding window's command runs at [the record that is in use](crossing).
+    pub async fn decide_all<T>(
         &self,
         commands: &mut [(Command, T)],
         mut take: impl FnMut(&T, Result<&[Answer], &Failure>),
     ) {
-        commands.iter_mut().for_each(|(command, _)| crossing::guard(command));
-        let (mut looks, mut repeated) = (Vec::new(), Vec::new());
-        self.ask_all(commands, |asked @ (command, tag), answers| match answers {
-            Ok([held]) if command.is_guarded() => {
-                looks.push((crossing::look_for(command), (asked, *held)))
+        for (command, _) in commands.iter_mut() {
+            crossing::guard(command, |name| self.moved.has(name, self.now()));
+        }
+        let mut again = Vec::new();
+        self.ask_all(commands, |asked @ (command, tag), answers| {
+            match answers.map(|it| Step::First.next(command, command, it)) {
+                Ok(Some((next, step))) => again.push((next, (step, asked))),
+                _ => take(tag, answers.map(|it| &it[usize::from(command.is_guarded())..])),
             }
-            answers => take(tag, answers.map(|it| &it[usize::from(command.is_guarded())..])),
         })
         .await;
-        self.ask_all(&looks, |(_, ((command, tag), held)), found| match found {
-            Ok(found) => repeated.push((crossing::with_copy(command, held, &found[0]), tag)),
-            Err(failure) => take(tag, Err(&failure.clone().without_effect())),
-        })
-        .await;
-        self.ask_all(&repeated, |(_, tag), answers| take(tag, answers.map(|it| &it[1..]))).await;
+        while !again.is_empty() {
+            let sent = std::mem::take(&mut again);
+            self.ask_all(&sent, |(sent, (step, asked @ (first, tag))), answers| match answers {
+                Ok(answers) if let Some((next, step)) = step.next(first, sent, answers) => {
+                    again.push((next, (step, *asked)));
+                }
+                Ok(answers) => {
+                    self.moved.note(sent, self.now());
+                    take(tag, Ok(&answers[1..]));
+                }
+                Err(why) if *step == Step::Look => take(tag, Err(&why.clone().without_effect())),
+                Err(why) => take(tag, Err(why)),
+            })
+            .await;
+        }
     }
 
     /// Runs commands at the same time, and passes on their answers as they arrive.
-    pub async fn ask_all<'a, T>(
+    async fn ask_all<'a, T>(
         &self,
         commands: &'a [(Command, T)],
         mut take: impl FnMut(&'a (Command, T), Result<&[Answer], &Failure>),

@@ -10,7 +10,7 @@ use std::collections::VecDeque;
 use peer_ring_core::planted;
 use serde::{Deserialize, Serialize};
 
-use crate::limit::{Algorithm, Limit};
+use crate::limit::{Algorithm, LOG_MAX, Limit};
 
 /// The bits of a millisecond's fraction. With so many, no rate is rounded by a whole hit.
 const FRACTION: u32 = 64;
@@ -151,6 +151,9 @@ impl Meter {
 
     /// Counts `cost`, even if there is no room for it. A slot has a `serial` above zero.
     pub fn charge(&mut self, limit: &Limit, now: u64, cost: u64, serial: u64) {
+        if cost > 0 && limit.algorithm == Algorithm::SlidingWindow {
+            self.take_form(limit, now);
+        }
         match self {
             _ if cost == 0 => {}
             Self::Window { used, .. } | Self::Weighted { used, .. } | Self::Tokens { used, .. } => {
@@ -163,6 +166,29 @@ impl Meter {
             Self::Cells { drained_at, count } => {
                 *drained_at += interval(limit, *count) * u128::from(cost)
             }
+        }
+    }
+
+    /// Gives a sliding window the form that its limit needs, and keeps what counts at `now`.
+    ///
+    /// A log is exact, so it stays for as long as it is short.
+    fn take_form(&mut self, limit: &Limit, now: u64) {
+        let (period, all) = (limit.period_ms(), self.used(limit, now));
+        match self {
+            Self::Log(log) if !limit.has_log() && log.len() as u64 >= LOG_MAX => {
+                let start = now - now % period;
+                let used = log.iter().filter(|hit| hit.at >= start).map(|hit| hit.cost).sum();
+                let unweighted = u128::from(all - used) * u128::from(period);
+                let before = whole(unweighted / u128::from(start + period - now));
+                *self = Self::Weighted { start, before, used };
+            }
+            Self::Weighted { start, used, .. } if limit.has_log() => {
+                // Each window's hits get the latest time that they can have had.
+                let hits = [(start.saturating_sub(1), all - *used), (now, *used)];
+                let hits = hits.map(|(at, cost)| Logged { at, cost, serial: 0 });
+                *self = Self::Log(hits.into_iter().filter(|hit| hit.cost > 0).collect());
+            }
+            _ => {}
         }
     }
 

@@ -83,10 +83,11 @@ impl Requests {
             Some(Command::new(target.budget.clone(), target.limit().clone(), action))
         };
         let commands = hits.iter().zip(&*decided).map(undo).enumerate();
-        let commands = Vec::from_iter(commands.filter_map(|(at, command)| Some((command?, at))));
+        let mut commands =
+            Vec::from_iter(commands.filter_map(|(at, command)| Some((command?, at))));
         let shared = &self.limiter.0;
         shared
-            .ask_all(&commands, |(_, at), answers| {
+            .decide_all(&mut commands, |at, answers| {
                 if let Ok([answer]) = answers {
                     decided[*at] = Some(Ok(Decision { is_over: false, ..answer.decision }));
                 }

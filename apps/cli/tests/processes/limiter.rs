@@ -436,11 +436,23 @@ fn a_sliding_window_keeps_its_use_when_its_limit_crosses_that_of_the_log() {
     }
     client.post(&path("refunded", 100, 60), "");
     assert_eq!(json(client.patch(&path("refunded", 200, 20), ""))["remaining"], 160);
-    for (limit, cost) in [(100, 1), (200, 90), (100, 90)] {
-        client.post(&path("apart", limit, cost), "");
-    }
-    assert_eq!(json(client.patch(&path("apart", 100, 90), ""))["remaining"], 99);
-    assert_eq!(json(client.get(&path("apart", 200, 1)))["remaining"], 109);
+    client.post(&path("peeked", 100, 5), "");
+    assert_eq!(json(client.post(&path("peeked", 200, 1), ""))["remaining"], 104);
+    let back = [(100, 1), (200, 90), (100, 90), (200, 100), (100, 1)];
+    let back =
+        back.map(|(limit, cost)| client.post(&path("back", limit, cost), "").unwrap().status);
+    assert_eq!(back, [200, 200, 429, 200, 429]);
+    assert_eq!(json(client.patch(&path("back", 100, 100), ""))["remaining"], 9);
+    assert_eq!(json(client.get(&path("back", 200, 1)))["remaining"], 109);
+
+    // A share is reported to the record that has opened it.
+    client.post(&path("shared", 100, 10), "");
+    let global = format!("{}&mode=global&lease=200ms", path("shared", 1_000, 1));
+    (0..60).for_each(|_| assert_eq!(client.post(&global, "").unwrap().status, 200));
+    until("all is reported", PATIENCE, || {
+        json(client.get(&path("shared", 100, 1)))["remaining"] == 30
+    });
+
     client.delete(path("up", 200, 0).trim_end_matches("&cost=0"));
     assert_eq!(json(client.post(&path("up", 200, 1), ""))["remaining"], 199);
 }
@@ -533,7 +545,7 @@ async fn every_front_asks_for_rights_in_the_limiter() {
 }
 
 #[test]
-fn use_is_copied_once_however_many_find_the_window_empty() {
+fn use_counts_once_however_many_find_their_record_empty() {
     let (cluster, _, _folder) = with_rules(|_| String::new());
     let mut clients = Vec::from_iter((0..8).map(|_| cluster.client(0)));
     for key in 0..20 {

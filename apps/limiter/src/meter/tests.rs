@@ -165,3 +165,35 @@ fn the_largest_settings_do_not_overflow() {
         }
     }
 }
+
+fn sliding(count: u64) -> Limit {
+    Limit::of(count, Period::Millis(1_000)).algorithm(Algorithm::SlidingWindow).build().unwrap()
+}
+
+#[test]
+fn a_log_under_a_high_limit_is_weighted_once_it_is_long_and_keeps_its_use() {
+    let (limit, mut meter) = (sliding(500), Meter::new(&sliding(100)));
+    for (now, used) in (5_700..).step_by(3).zip(1..=200) {
+        meter.advance(&limit, now, 0);
+        meter.charge(&limit, now, 1, 0);
+        assert_eq!(matches!(meter, Meter::Log(_)), used <= LOG_MAX);
+        assert!(used > LOG_MAX + 1 || meter.used(&limit, now) == used, "{used}: {meter:?}");
+    }
+    meter.advance(&limit, 7_000, 0);
+    assert_eq!(meter.used(&limit, 7_000), 100);
+}
+
+#[test]
+fn a_weighted_window_under_a_low_limit_becomes_a_log_that_ends_no_hit_early() {
+    let (high, low) = (sliding(500), sliding(100));
+    let mut meter = Meter::new(&high);
+    for (limit, now, cost) in [(&high, 5_900, 40), (&high, 6_100, 7), (&low, 6_500, 1)] {
+        meter.advance(limit, now, 0);
+        meter.charge(limit, now, cost, 0);
+    }
+    let used = [6_500, 6_998, 6_999, 7_499, 7_500].map(|now| {
+        meter.advance(&low, now, 0);
+        meter.used(&low, now)
+    });
+    assert_eq!(used, [28, 28, 8, 8, 0]);
+}
