@@ -187,3 +187,64 @@ fn a_moved_window_is_known_for_a_while_or_until_it_is_found_in_its_own_record() 
     moved.note(&own, now);
     assert!(!moved.has(&own.budget, now));
 }
+
+#[test]
+fn a_window_whose_hits_have_ended_is_empty() {
+    let mut owners = Owners::default();
+    owners.ask(500, Action::hit(10));
+    owners.now += 2 * HOUR;
+    owners.ask(100, Action::hit(1));
+    assert!(owners.records.contains_key(&command(100, Action::Reset).budget));
+}
+
+#[test]
+fn a_window_of_a_rule_begins_in_the_record_that_its_limit_names() {
+    for count in [100, 500] {
+        let (mut owners, mut first) = (Owners::default(), command(count, Action::hit(1)));
+        let own = name_of(&first.actions[0].0, b"k", true);
+        first.budget = own.clone();
+        guard(&mut first, |_| false);
+        owners.end(Search { sent: first.clone(), first, step: Step::First });
+        assert_eq!(Vec::from_iter(owners.records.keys()), [&own]);
+    }
+}
+
+#[test]
+fn a_window_that_is_known_to_have_moved_takes_one_round_trip() {
+    let mut owners = Owners::default();
+    owners.ask(100, Action::hit(1));
+    assert!(owners.step(&mut Search::new(500, Action::hit(1), true)).is_some());
+}
+
+#[test]
+fn a_look_for_a_hit_is_a_hit_so_that_a_shadow_keeps_its_timeout() {
+    let mut search = Search::new(100, Action::hit(1), false);
+    assert_eq!(Owners::default().step(&mut search), None);
+    assert_eq!(search.sent.actions[1].1, Action::hit(0));
+}
+
+#[test]
+fn a_reset_goes_to_each_record_under_a_limit_that_names_it() {
+    for count in [128, 129] {
+        let own = Search::new(count, Action::Reset, true).sent;
+        assert_eq!(own, command(count, Action::Reset));
+        let other = other_reset(&own.budget, &own.actions[0].0, &Action::Reset).unwrap();
+        assert_eq!(other.budget, name_of(&other.actions[0].0, b"k", false));
+    }
+}
+
+#[test]
+fn a_refund_resets_no_record() {
+    let Command { budget, actions } = command(500, Action::Refund { cost: 1 });
+    assert_eq!(other_reset(&budget, &actions[0].0, &actions[0].1), None);
+}
+
+#[test]
+fn other_algorithms_have_one_record() {
+    let limit = parse("limit=5 period=1h").unwrap();
+    let hit = Command::new(name_of(&limit, b"k", false), limit.clone(), Action::hit(1));
+    let mut sent = hit.clone();
+    guard(&mut sent, |_| true);
+    assert_eq!(other_reset(&hit.budget, &limit, &Action::Reset), None);
+    assert_eq!(sent, hit);
+}

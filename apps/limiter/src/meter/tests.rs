@@ -197,3 +197,20 @@ fn a_weighted_window_under_a_low_limit_becomes_a_log_that_ends_no_hit_early() {
     });
     assert_eq!(used, [28, 28, 8, 8, 0]);
 }
+
+#[test]
+fn a_long_log_under_a_low_limit_stays_exact() {
+    let (limit, mut meter) = (sliding(LOG_MAX), Meter::new(&sliding(LOG_MAX)));
+    (5_000..=5_000 + LOG_MAX).for_each(|now| meter.charge(&limit, now, 1, 0));
+    meter.advance(&limit, 6_000 + LOG_MAX, 0);
+    assert_eq!(meter.used(&limit, 6_000 + LOG_MAX), 0);
+}
+
+#[test]
+fn each_of_many_slots_can_be_released() {
+    let limit = Limit::of(200, Period::Millis(1_000)).algorithm(Algorithm::Concurrency);
+    let limit = limit.build().unwrap();
+    let mut meter = Meter::new(&limit);
+    (1..=200).for_each(|serial| meter.charge(&limit, 5_000, 1, serial));
+    assert!((1..=200).all(|serial| meter.release(5_000, serial)));
+}
