@@ -52,15 +52,14 @@ pub(crate) fn guard(command: &mut Command, has_moved: impl FnOnce(&[u8]) -> bool
     }
 }
 
-/// The command for the other record, if `action` resets a sliding window.
-pub(crate) fn other_reset(budget: &[u8], limit: &Limit, action: &Action) -> Option<Command> {
-    (limit.algorithm == Algorithm::SlidingWindow && *action == Action::Reset).then(|| {
-        let count = LOG_MAX + u64::from(limit.has_log());
-        Command::new(other(budget), Limit { count, burst: count, ..limit.clone() }, Action::Reset)
-    })
+/// The reset of the record that `limit` does not name.
+pub(crate) fn other_reset(budget: &[u8], limit: &Limit) -> Command {
+    let count = LOG_MAX + u64::from(limit.has_log());
+    Command::new(other(budget), Limit { count, burst: count, ..limit.clone() }, Action::Reset)
 }
 
-fn other(budget: &[u8]) -> Bytes {
+/// The name of the other record.
+pub(crate) fn other(budget: &[u8]) -> Bytes {
     let mut name = budget.to_vec();
     name[0] ^= b'l' ^ b'w';
     name.into()

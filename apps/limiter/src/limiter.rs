@@ -314,21 +314,27 @@ impl Limiter {
 
     /// Runs an action that this node's next hit must see.
     async fn amend(&self, target: &Target, action: Action) -> Result<Decision, Failure> {
-        let settle = |holder: &mut Holder| {
-            holder.close();
-            holder.settle(self.0.now())
-        };
+        let is_window = target.limit.algorithm() == Algorithm::SlidingWindow;
+        let other = is_window.then(|| crossing::other(&target.budget));
+        let names = || std::iter::once(&target.budget).chain(&other);
         // A refund can only take back what the owners have counted.
-        let errand = self.0.holders(&target.budget).get_mut(&target.budget).and_then(settle);
-        if let Some(errand) = errand {
-            self.ask(target, errand.action).await?;
+        for name in names() {
+            let settlement = self.0.holders(name).get_mut(name).and_then(|holder| {
+                holder.close();
+                let errand = holder.settle(self.0.now())?;
+                Some(Command::new(name.clone(), holder.limit().clone(), errand.action))
+            });
+            if let Some(settlement) = settlement {
+                self.run(target, settlement).await?;
+            }
         }
-        let other = crossing::other_reset(&target.budget, &target.limit, &action);
+        let is_reset = action == Action::Reset;
         let answer = self.ask(target, action).await?;
-        if let Some(other) = other {
-            self.0.node.ask(other).await.map_err(after_a_write)?;
+        if is_window && is_reset {
+            let reset = crossing::other_reset(&target.budget, &target.limit);
+            self.0.node.ask(reset).await.map_err(after_a_write)?;
         }
-        self.0.holders(&target.budget).get_mut(&target.budget).map(Holder::close);
+        names().for_each(|name| _ = self.0.holders(name).get_mut(name).map(Holder::close));
         Ok(answer.decision)
     }
 

@@ -453,6 +453,12 @@ fn a_sliding_window_keeps_its_use_when_its_limit_crosses_that_of_the_log() {
         json(client.get(&path("shared", 100, 1)))["remaining"] == 30
     });
 
+    // A node does not repeat its refusal after a reset under the other limit.
+    let leased = format!("{}&mode=leased&lease=1m", path("down", 100, 1));
+    assert_eq!(client.post(&leased, "").unwrap().status, 429);
+    client.delete(path("down", 200, 0).trim_end_matches("&cost=0"));
+    assert_eq!(client.post(&leased, "").unwrap().status, 200);
+
     client.delete(path("up", 200, 0).trim_end_matches("&cost=0"));
     assert_eq!(json(client.post(&path("up", 200, 1), ""))["remaining"], 199);
 }

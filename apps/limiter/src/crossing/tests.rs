@@ -165,7 +165,7 @@ fn a_reset_under_either_limit_empties_the_window() {
         let (mut owners, own) = (Owners::default(), command(named, Action::Reset));
         owners.ask(began, Action::hit(60));
         owners.ask(named, Action::Reset);
-        owners.run(&other_reset(&own.budget, &own.actions[0].0, &Action::Reset).unwrap());
+        owners.run(&other_reset(&own.budget, &own.actions[0].0));
         assert_eq!([owners.left(100), owners.left(500)], [100, 500]);
     }
 }
@@ -228,23 +228,16 @@ fn a_reset_goes_to_each_record_under_a_limit_that_names_it() {
     for count in [128, 129] {
         let own = Search::new(count, Action::Reset, true).sent;
         assert_eq!(own, command(count, Action::Reset));
-        let other = other_reset(&own.budget, &own.actions[0].0, &Action::Reset).unwrap();
+        let other = other_reset(&own.budget, &own.actions[0].0);
         assert_eq!(other.budget, name_of(&other.actions[0].0, b"k", false));
     }
 }
 
 #[test]
-fn a_refund_resets_no_record() {
-    let Command { budget, actions } = command(500, Action::Refund { cost: 1 });
-    assert_eq!(other_reset(&budget, &actions[0].0, &actions[0].1), None);
-}
-
-#[test]
 fn other_algorithms_have_one_record() {
     let limit = parse("limit=5 period=1h").unwrap();
-    let hit = Command::new(name_of(&limit, b"k", false), limit.clone(), Action::hit(1));
+    let hit = Command::new(name_of(&limit, b"k", false), limit, Action::hit(1));
     let mut sent = hit.clone();
     guard(&mut sent, |_| true);
-    assert_eq!(other_reset(&hit.budget, &limit, &Action::Reset), None);
     assert_eq!(sent, hit);
 }
