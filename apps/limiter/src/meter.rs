@@ -14,6 +14,8 @@ use crate::limit::{Algorithm, LOG_MAX, Limit};
 
 /// The bits of a millisecond's fraction. With so many, no rate is rounded by a whole hit.
 const FRACTION: u32 = 64;
+/// The serial of a log's entry that has all hits of a weighted window.
+const MERGED: u64 = u64::MAX;
 
 /// What an algorithm remembers. It is stored, so its variants and fields must stay as they are.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -185,7 +187,7 @@ impl Meter {
             Self::Weighted { start, used, .. } if limit.has_log() => {
                 // Each window's hits get the latest time that they can have had.
                 let hits = [(start.saturating_sub(1), all - *used), (now, *used)];
-                let hits = hits.map(|(at, cost)| Logged { at, cost, serial: 0 });
+                let hits = hits.map(|(at, cost)| Logged { at, cost, serial: MERGED });
                 *self = Self::Log(hits.into_iter().filter(|hit| hit.cost > 0).collect());
             }
             _ => {}
@@ -229,7 +231,16 @@ impl Meter {
             }
             Self::Window { .. } | Self::Weighted { .. } => {}
             Self::Log(log) => {
-                log.iter_mut().filter(|hit| hit.at == at).for_each(|hit| less(&mut hit.cost));
+                // A refund may have taken it in place of earlier hits. These go instead.
+                let period = limit.period_ms();
+                let may_have_it = |hit: &&mut Logged| {
+                    hit.at <= at || hit.serial == MERGED && hit.at / period == at / period
+                };
+                log.iter_mut().rev().filter(may_have_it).fold(cost, |left, hit| {
+                    let taken = left.min(hit.cost);
+                    hit.cost -= taken;
+                    left - taken
+                });
                 log.retain(|hit| hit.cost > 0);
             }
             Self::Cells { drained_at, count } => {

@@ -214,3 +214,30 @@ fn each_of_many_slots_can_be_released() {
     (1..=200).for_each(|serial| meter.charge(&limit, 5_000, 1, serial));
     assert!((1..=200).all(|serial| meter.release(5_000, serial)));
 }
+
+#[test]
+fn a_charge_is_undone_after_a_refund_has_taken_it_but_not_from_later_hits() {
+    for (refund, left) in [(15, 8), (99, 3)] {
+        let (limit, mut meter) = (sliding(100), Meter::new(&sliding(100)));
+        meter.charge(&limit, 5_000, 20, 0);
+        meter.charge(&limit, 5_100, 10, 0);
+        meter.refund(&limit, 5_200, refund);
+        meter.charge(&limit, 5_300, 3, 0);
+        meter.undo(&limit, 5_400, 10, 5_100);
+        assert_eq!(meter.used(&limit, 5_400), left);
+    }
+}
+
+#[test]
+fn a_charge_is_undone_after_its_window_has_become_a_log_but_not_from_a_later_window() {
+    for at in [6_100, 4_100] {
+        let (high, low) = (sliding(500), sliding(100));
+        let mut meter = Meter::new(&high);
+        for (limit, now, cost) in [(&high, at, 50), (&high, 6_200, 20), (&low, 6_500, 1)] {
+            meter.advance(limit, now, 0);
+            meter.charge(limit, now, cost, 0);
+        }
+        meter.undo(&low, 6_500, 50, at);
+        assert_eq!(meter.used(&low, 6_500), 21);
+    }
+}
